@@ -16,7 +16,6 @@ A file of results belongs to one program, host, --cores and --scale.
 Needs root, 3 GB of disk space, Debian 12 among apt's sources, its package iproute2, and: pip install numpy polars
 """
 
-import os
 import sys
 from argparse import ArgumentParser, Namespace
 from collections import Counter
@@ -27,9 +26,7 @@ from bench.experiments import runner
 from bench.experiments.data import prepare_data
 from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, Run, schedule
 from bench.experiments.store import RESULTS, Store, describe_build_and_host
-from bench.harness import RunError, add_jobs, find_program, make_parser, print_header, print_row
-
-HOST_CORES = len(os.sched_getaffinity(0))
+from bench.harness import HOST_CORES, RunError, add_jobs, find_program, make_parser, print_header, print_row
 
 
 class Series(NamedTuple):
@@ -106,8 +103,8 @@ def main() -> None:
     parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results, NAME.jsonl")
     parser.add_argument("--again", action="store_true", help="replace the results of the jobs and their baselines")
     options = parser.parse_args()
-    if not 0 < options.cores <= HOST_CORES / MACHINES:
-        parser.error(f"--cores must be above 0 and at most {HOST_CORES / MACHINES:g} on this host")
+    if not 0 < options.cores <= len(HOST_CORES) / MACHINES:
+        parser.error(f"--cores must be above 0 and at most {len(HOST_CORES) / MACHINES:g} on this host")
 
     planned = dict.fromkeys(run for job in options.jobs for run in EXPERIMENTS[job])
     runs = [run for run in planned if run.data in (options.data or DATA_NAMES)]

@@ -1,4 +1,4 @@
-"""Builds labelled texts from Debian 12: its documentation, the translations of its programs, and its package list.
+"""Builds labelled texts from Debian 12: its documentation, a dictionary, translations, and its package list.
 
 The packages come from the host's apt sources, so the texts change a little with Debian's updates.
 """
@@ -30,6 +30,7 @@ MIN_MESSAGE_CHARACTERS = 20
 MIN_TRAIN_MESSAGES, MAX_TRAIN_MESSAGES = 300, 1500  # per language
 MIN_TEST_MESSAGES, MAX_TEST_MESSAGES = 50, 300
 MIN_MAINTAINED_PACKAGES = 3
+MIN_PASSAGE_WORDS = 5
 
 
 class Row(NamedTuple):
@@ -128,8 +129,29 @@ def build_maintainers() -> Split:
     return split_randomly(sorted(row for row in rows if package_counts[row.label] >= MIN_MAINTAINED_PACKAGES))
 
 
+def build_dictionary() -> Split:
+    """Return the senses and quotations of Webster's dictionary (GCIDE), labelled by the headword's part of speech.
+
+    The test rows come from other entries.
+    """
+    with unpack_packages(["dict-gcide"]) as root:
+        text = gzip.decompress((root / "usr/share/dictd/gcide.dict.dz").read_bytes()).decode(errors="replace")
+
+    train, test = [], []
+    for index, entry in enumerate(re.split(r"\n\n(?=\S)", text)):
+        # Brackets enclose the etymology and the sources. The first line then has the headword and its part of speech.
+        head, _, body = re.sub(r"\[[^][]*\]", "", entry).partition("\n")
+        if part_of_speech := re.search(r"\\, (n|v|a|adv)\.", head):
+            passages = [
+                words for words in map(str.split, re.split(r"\n\s*\n", body)) if len(words) >= MIN_PASSAGE_WORDS
+            ]
+            rows = test if index % (2 * TEST_ONE_IN) == 0 else train
+            rows += [Row(part_of_speech[1], " ".join(words)) for words in passages]
+    return Split(shuffle(train), shuffle(test))
+
+
 def load_split(name: str) -> Split:
-    """Return the cached rows of the task "languages" or "maintainers". Both parts are shuffled."""
-    build = {"languages": build_languages, "maintainers": build_maintainers}[name]
+    """Return the cached rows of the task "dictionary", "languages" or "maintainers". Both parts are shuffled."""
+    build = {"dictionary": build_dictionary, "languages": build_languages, "maintainers": build_maintainers}[name]
     cached = cached_file(f"debian-{name}.json", lambda path: path.write_text(json.dumps(build())))
     return Split(*(list(map(Row._make, part)) for part in json.loads(cached.read_text())))

@@ -1,6 +1,6 @@
 """Measures all figures of docs/performance.md, and rewrites its tables and the README's.
 
-The jobs are the parts of that page: phases, nodes, deaths, large, trees, interfaces and machines.
+The jobs are the parts of that page: phases, nodes, deaths, large, trees, interfaces, peers and machines.
 A part is skipped if it has already measured this program on this host, so the same command resumes after an
 interruption. A part that fails does not keep the others from running. Keep the host otherwise idle.
 

@@ -7,13 +7,15 @@ documents shows it.
 import re
 import statistics
 from collections import defaultdict
+from functools import partial
 from pathlib import Path
 
+from bench.contests import chart, tables
 from bench.harness import format_table
 from bench.interfaces.results import compute_ratio, find_fastest_peer
 
 from .parts import PARTS, read_lines, read_records
-from .plot import PLOTS
+from .plot import draw_scaling
 from .store import Store
 from .tables import TABLES
 
@@ -72,7 +74,7 @@ def format_headline(results: list[dict]) -> str:
 
 
 def write_documents(checkout: Path) -> None:
-    """Rewrite the tables and the plots. If the results of `machines` are incomplete, raise RunError instead."""
+    """Rewrite the tables and the plots. If a result that they need is missing, raise RunError instead."""
     records = read_records(checkout)
     results = {name: [record] for name, record in records.items()}
     results |= {name: read_lines(checkout / part.results) for name, part in PARTS.items() if part.results}
@@ -83,6 +85,8 @@ def write_documents(checkout: Path) -> None:
             return format_origin(results)
         if name in TABLES:
             return TABLES[name](store)
+        if name in tables.TABLES:
+            return tables.TABLES[name](results["peers"]) if results["peers"] else NOT_MEASURED
         if name in ("interfaces", "headline") and results["interfaces"]:
             return (format_interfaces if name == "interfaces" else format_headline)(results["interfaces"])
         return format_record(records[name]) if name in records else NOT_MEASURED
@@ -93,7 +97,8 @@ def write_documents(checkout: Path) -> None:
     # A missing result must leave all files as they are, so none is written before all are formatted.
     texts = {name: TABLE.sub(fill_table, (checkout / name).read_text()) for name in DOCUMENTS}
     prose = "".join(texts.values())
-    plots = {f"docs/images/{name}": draw(store) for name, draw in PLOTS.items() if f"images/{name}" in prose}
+    drawers = {"scaling.svg": partial(draw_scaling, store), "loss.svg": partial(chart.draw_losses, results["peers"])}
+    plots = {f"docs/images/{name}": draw() for name, draw in drawers.items() if f"images/{name}" in prose}
 
     for name, text in (texts | plots).items():
         (checkout / name).write_text(text)

@@ -31,6 +31,7 @@ PARTS = {
     "large": Part("large --memory 300"),
     "trees": Part("trees"),
     "interfaces": Part("interfaces", results="bench/interfaces/results.jsonl"),
+    "peers": Part("peers", results="bench/contests/results.jsonl"),
     "machines": Part("machines", results="bench/experiments/results.jsonl"),
 }
 

@@ -1,4 +1,4 @@
-"""Draws the results as SVG. PLOTS has the plots by the names of their files in docs/images."""
+"""Draws the results as SVG."""
 
 import math
 from collections.abc import Iterable, Iterator
@@ -98,6 +98,3 @@ def draw_scaling(store: Store) -> str:
         "</g>",
     ]
     return draw_image("The CPU time and the traffic of the busiest node, by the number of nodes", elements)
-
-
-PLOTS = {"scaling.svg": draw_scaling}

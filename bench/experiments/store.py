@@ -2,7 +2,6 @@
 
 import hashlib
 import json
-import os
 import platform
 import re
 import statistics
@@ -10,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from bench import harness
-from bench.harness import RunError
+from bench.harness import HOST_CORES, RunError
 
 from .plan import Run
 
@@ -27,7 +26,7 @@ def describe_build_and_host(hogwild: Path) -> dict:
         "commit": commit[1] if commit else "unknown",
         "program": hashlib.sha256(hogwild.read_bytes()).hexdigest()[:12],
         "processor": processor[1] if processor else platform.machine(),
-        "host_cores": len(os.sched_getaffinity(0)),
+        "host_cores": len(HOST_CORES),
     }
 
 

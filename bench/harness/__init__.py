@@ -18,6 +18,7 @@ from .files import (
 from .limits import limit_cpu, limit_memory
 from .nodes import Node, Swarm, fetch
 from .options import (
+    HOST_CORES,
     REPOSITORY,
     add_jobs,
     find_program,
@@ -42,6 +43,7 @@ from .results import format_table, median_by_field, print_header, print_row, tak
 
 __all__ = [
     "Command",
+    "HOST_CORES",
     "Node",
     "REPOSITORY",
     "RunError",

@@ -13,6 +13,7 @@ from pathlib import Path
 from .processes import RunError
 
 REPOSITORY = Path(__file__).resolve().parents[2]
+HOST_CORES = sorted(os.sched_getaffinity(0))  # read before a benchmark confines itself to fewer
 
 
 class HelpFormatter(argparse.RawDescriptionHelpFormatter):

@@ -1,4 +1,7 @@
-"""Lists the comparisons. Each names the peers that may be the fastest for its task; slower ones only cost time."""
+"""Lists the comparisons. Each names the peers that may be the fastest for its task; slower ones only cost time.
+
+The large jobs are in `bench.contests`.
+"""
 
 from bench.peers.learners import Glum, Liblinear, ScikitLearn, ScikitLearnSearch, ScikitLearnSgd
 from bench.peers.online import FastText, FastTextTree, VowpalWabbit, VowpalWabbitCluster
@@ -18,9 +21,7 @@ ROWS = [
     Row("train", "command", "concepts", [FastText]),
     Row("train", "command", "maintainers", [FastTextTree]),
     Row("train", "command", "dense", [ScikitLearn]),
-    Row("train", "command", "tall", [ScikitLearn]),
     Row("train", "command", "sparse100", [Liblinear]),
-    Row("train", "command", "sparse", [VowpalWabbit]),
     Row("train", "python", "survey", [ScikitLearn, Glum]),
     Row("train", "python", "flights", [VowpalWabbit]),
     Row("train", "python", "reviews", [Liblinear, VowpalWabbit]),
@@ -61,7 +62,6 @@ ROWS = [
     Row("update", "cluster", "flights", [VowpalWabbitCluster], 50_000),
     # Predictions and contributions.
     Row("predict", "command", "survey", [ScikitLearn, Glum], 100, writes=".csv"),
-    Row("predict", "command", "flights", [Glum], 1_000_000, writes=".csv"),
     Row("predict", "command", "categories", [Glum], 1_000_000, reads=".parquet"),
     Row("predict", "command", "numbers", [ScikitLearn], 1000, writes=".csv.gz"),
     Row("predict", "command", "numbers", [ScikitLearn], 500_000, writes=".csv.gz"),
@@ -69,7 +69,6 @@ ROWS = [
     Row("predict", "command", "maintainers", [FastTextTree], 50_000),
     Row("predict", "command", "tall", [ScikitLearn], 400_000),
     Row("predict", "python", "survey", [ScikitLearn, Glum], 1),
-    Row("predict", "python", "categories", [Glum], 1_000_000),
     Row("predict", "python", "concepts", [ScikitLearn], 1, note="sklearn"),
     Row("predict", "python", "concepts", [FastText], 1),
     Row("predict", "python", "concepts", [FastText], 100),

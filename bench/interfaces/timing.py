@@ -8,11 +8,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.harness import Command, RunError, require_tool, run, take_turns
+from bench.harness import HOST_CORES, Command, RunError, require_tool, run, take_turns
 
 MIN_TURN_SECONDS = 0.05  # Shorter calls are repeated within a turn.
 MAX_TOTAL_SECONDS = 2.0  # A contestant that has used this much time gets no further turn.
-HOST_CORES = sorted(os.sched_getaffinity(0))
 
 
 class Contestant(NamedTuple):

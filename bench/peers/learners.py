@@ -22,6 +22,7 @@ from sklearn.preprocessing import FunctionTransformer, OneHotEncoder, StandardSc
 from bench.experiments.data import find_labels
 
 Features = Any  # a table, an array or a sparse matrix
+TEXT_NAMES = {"path": "text", "review": "text"}  # Some tables of bench.data name their text after its subject.
 
 
 def is_table(X: Features) -> bool:
@@ -37,9 +38,10 @@ def list_categoricals(table: Features) -> list[str]:
 
 
 def read_table(path: Path) -> pl.DataFrame:
-    """Read a CSV, Parquet or JSON Lines file. Strings become categoricals, except in the column `text`."""
-    scan = {".csv": pl.scan_csv, ".parquet": pl.scan_parquet, ".jsonl": pl.scan_ndjson}[path.suffixes[0]]
-    return scan(path).with_columns(pl.col(pl.String).exclude("text").cast(pl.Categorical)).collect()
+    """Read a CSV, Parquet or compressed JSON Lines file. Strings become categoricals, except in the column `text`."""
+    scan = {".csv": pl.scan_csv, ".parquet": pl.scan_parquet, ".zst": pl.scan_ndjson}[path.suffix]
+    table = scan(path).rename(TEXT_NAMES, strict=False)
+    return table.with_columns(pl.col(pl.String).exclude("text").cast(pl.Categorical)).collect()
 
 
 def read_labelled_rows(path: Path) -> tuple[Features, np.ndarray]:
@@ -48,7 +50,7 @@ def read_labelled_rows(path: Path) -> tuple[Features, np.ndarray]:
     if path.suffix == ".svm":
         X, y = load_svmlight_file(path, zero_based=False)
         X.indices, X.indptr = X.indices.astype(np.int32), X.indptr.astype(np.int32)  # as LIBLINEAR requires
-        return X, y
+        return X, y.astype(int)
     table = read_table(path)
     return table.drop("label"), table["label"].to_numpy()
 

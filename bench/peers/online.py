@@ -12,9 +12,9 @@ import polars as pl
 from scipy import sparse
 from sklearn.datasets import dump_svmlight_file
 
-from bench.harness import RunError, run
+from bench.harness import RunError, cached_file, run
 
-from .learners import Features, Learner, is_text, list_categoricals
+from .learners import Features, Learner, is_text, list_categoricals, read_labelled_rows
 from .spanning_tree import serve_spanning_tree
 from .vowpal_wabbit import run_pass
 
@@ -44,6 +44,27 @@ def write_lines(lines: pl.DataFrame, path: Path = LINES) -> None:
     lines.write_csv(path, include_header=False, quote_style="never")
 
 
+def convert_svmlight(path: Path, target: Path = LINES) -> None:
+    """Write a file with the labels 0 and 1 for Vowpal Wabbit. The two formats differ only in the start of a line."""
+    run(["sh", "-c", 'sed "s/^0/-1/; s/ / | /" "$0" >"$1"', path, target])
+
+
+def cache_lines(path: Path) -> Path:
+    """Return a cached file for Vowpal Wabbit with the rows of a table or an svmlight file. The labels are 0 and 1.
+
+    A table is shuffled, because an online pass over sorted rows gives a poor model.
+    """
+
+    def write(target: Path) -> None:
+        if path.suffix == ".svm":
+            convert_svmlight(path, target)
+        else:
+            X, y = read_labelled_rows(path)
+            write_lines(format_lines(X, 2 * y - 1, "{} |").sample(fraction=1, shuffle=True, seed=1), target)
+
+    return cached_file(f"{path.name}.vw", write)
+
+
 class VowpalWabbit(Learner):
     """Makes one pass with the logistic loss. Several classes are trained one against all."""
 
@@ -57,14 +78,9 @@ class VowpalWabbit(Learner):
     def write_rows(self, X: Features, y: np.ndarray) -> None:
         if sparse.issparse(X):
             dump_svmlight_file(X, y, "rows.svm", zero_based=False)
-            self.convert_svmlight(Path("rows.svm"))
+            convert_svmlight(Path("rows.svm"))
         else:
             write_lines(format_lines(X, 2 * y - 1 if self.is_binary else y + 1, "{} |"))
-
-    @staticmethod
-    def convert_svmlight(path: Path) -> None:
-        """Write the rows of a file with the labels 0 and 1. The two formats differ only in the start of a line."""
-        run(["sh", "-c", 'sed "s/^0/-1/; s/ / | /" "$0" >"$1"', path, LINES])
 
     def train(self, arguments: str) -> None:
         """Make a pass over LINES. `arguments` name the initial model, and the file for the new one."""
@@ -81,7 +97,7 @@ class VowpalWabbit(Learner):
 
     def fit_file(self, path: Path) -> None:
         if path.suffix == ".svm":
-            self.convert_svmlight(path)
+            convert_svmlight(path)
             self.train_new_model()
         else:
             super().fit_file(path)

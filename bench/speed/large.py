@@ -200,4 +200,4 @@ def main() -> None:
     subjects = [(job, megabytes) for job in options.jobs for megabytes in options.memory]
     print_header("", "limit, MB", "s", "CPU s", "memory, MB", "read, GB", "written, GB", "exact passes", "test loss")
     for subject, results in zip(subjects, take_turns(measure, subjects, options.runs)):
-        print_row(*subject, *map(format, median_by_field(results), [".1f", ".1f", ".0f", ".1f", ".1f", ".0f", ".4f"]))
+        print_row(*subject, *map(format, median_by_field(results), [".1f", ".1f", ".0f", ".2f", ".2f", ".0f", ".4f"]))
