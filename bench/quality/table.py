@@ -1,8 +1,9 @@
 """The results of over 200 real jobs, compared with the recorded table in bench/recorded/results.txt.
 
 The command prints the largest gains and losses, and the geometric mean of the change. Its exit code is 1 if a loss has
-moved by over 0.5 %, or if the kind of a column or a warning has changed. With --write, it records the new results
-instead of failing. A line of the table has these fields:
+moved by over 0.5 %, or if the kind of a column or a warning has changed. The generated jobs in `large` also fail if
+their traffic changes by a tenth, or their passes by two fifths. With --write, it records the new results instead of
+failing. A line of the table has these fields:
 
   job       the kind of job and its data. Each series of `updates` is followed by training on its rows `at-once`
   loss      on the test rows: the RMSE, the mean absolute error for the Huber loss, the Poisson deviance, or for
@@ -13,6 +14,7 @@ instead of failing. A line of the table has these fields:
   columns   their kinds in the order of the file: numeric, categorical, date, text, embedding, eXposure, or - if the
             model does not read the column. n3 stands for nnn
   warnings  the first words of each warning and advice, without numbers and names. *3 means three times
+  traffic   of a large job: the megabytes that it has read and written, which do not depend on the host
 
 Each job has one split, so a gain or a loss of a few percent on a small table can be chance.
 

@@ -14,6 +14,7 @@ import pandas as pd
 from bench.data.catalog import DEVELOPMENT_TABLES, HELD_OUT_TABLES, LATER_TABLES, PENALTY_TABLES
 from bench.data.real import Table
 
+from .large import generate_ids, generate_texts, generate_trips
 from .rows import (
     DEFAULT_ROWS,
     MAX_SOURCE_ROWS,
@@ -82,11 +83,15 @@ WEIGHTED = f"--columns={WEIGHT}=weight"
 
 
 class Job(NamedTuple):
-    """The rows of a job, their division into files, and the options of `hogwild train`."""
+    """The rows of a job, their division into files, and the options of `hogwild train`.
+
+    If the job `is_large`, its passes and the bytes that it reads and writes must stay as recorded too.
+    """
 
     source: Source
     division: Division = in_files(DEFAULT_ROWS)
     options: tuple[str, ...] = ()
+    is_large: bool = False
 
     def using(self, *options: str) -> Job:
         """Return this job with further options. Each replaces an earlier option of the same name."""
@@ -369,6 +374,12 @@ def list_solver_jobs() -> dict[str, Job]:
     }
 
 
+def list_large_jobs() -> dict[str, Job]:
+    """Return jobs whose files are too large to be their own sample. They notice a rule that adds much work."""
+    sources = {"ids": generate_ids, "texts": generate_texts, "trips": generate_trips}
+    return {f"large/{name}": Job(source, in_files(1_000_000), is_large=True) for name, source in sources.items()}
+
+
 def list_series() -> dict[str, Job]:
     """Return series of updates. A model with over 512 weights, or with a loss like the hinge, inherits its penalty."""
     living = Job(read_living)
@@ -431,4 +442,4 @@ def list_jobs() -> dict[str, Job]:
     for name, job in list_series().items():
         jobs[f"{name}/updates"] = job
         jobs[f"{name}/at-once"] = job.divided(at_once(job.division))
-    return jobs
+    return jobs | list_large_jobs()

@@ -9,6 +9,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 MAX_LOSS_CHANGE = 0.005
+# The work of a large job may change by this factor. Another host may need a few more passes, and a process reads a few
+# kilobytes of its own state each second.
+MAX_TRAFFIC_FACTOR, MAX_PASS_FACTOR = 1.1, 1.4
 LOSS_FORMAT = ".5g"
 LISTED_CHANGES = 10
 IDENTITY_WORDS = 5
@@ -19,6 +22,16 @@ HEADER = """\
 """
 
 
+class Traffic(NamedTuple):
+    """The megabytes that the runs of a job have read and written with system calls, whether or not they were cached."""
+
+    read: float
+    written: float
+
+    def __str__(self) -> str:
+        return f"read={self.read:.1f},written={self.written:.1f}"
+
+
 class Result(NamedTuple):
     """One line of the table. The help of `bench table` describes the fields. None of them contains a space."""
 
@@ -27,6 +40,7 @@ class Result(NamedTuple):
     digest: str
     kinds: str
     warnings: tuple[str, ...]
+    traffic: Traffic | None = None  # only of a large job
 
 
 Results = dict[str, Result]
@@ -52,24 +66,49 @@ def count_warnings(messages: Iterable[str]) -> tuple[str, ...]:
     return tuple(name if count == 1 else f"{name}*{count}" for name, count in sorted(counts.items()))
 
 
+def parse_result(fields: list[str]) -> Result:
+    loss, passes, digest, kinds, *warnings = fields
+    traffic = None
+    if warnings and (match := re.fullmatch(r"read=(.+),written=(.+)", warnings[-1])):
+        traffic, warnings = Traffic(float(match[1]), float(match[2])), warnings[:-1]
+    return Result(float(loss), int(passes), digest, kinds, tuple(warnings), traffic)
+
+
+def format_result(name: str, result: Result) -> str:
+    loss, passes, digest, kinds, warnings, traffic = result
+    fields = [f"{name:38} {loss:10{LOSS_FORMAT}} {passes:6} {digest} {kinds}", *warnings]
+    return " ".join([*fields, str(traffic)] if traffic else fields)
+
+
 def read_results(path: Path) -> Results:
     lines = (line.split() for line in path.read_text().splitlines() if not line.startswith("#"))
-    return {
-        name: Result(float(loss), int(passes), digest, kinds, tuple(warnings))
-        for name, loss, passes, digest, kinds, *warnings in lines
-    }
+    return {name: parse_result(fields) for name, *fields in lines}
 
 
 def write_results(path: Path, results: Results) -> None:
-    lines = (
-        " ".join([f"{name:38} {loss:10{LOSS_FORMAT}} {passes:6} {digest} {kinds}", *warnings]) + "\n"
-        for name, (loss, passes, digest, kinds, warnings) in results.items()
-    )
-    path.write_text(HEADER + "".join(lines))
+    path.write_text(HEADER + "".join(format_result(name, result) + "\n" for name, result in results.items()))
 
 
 def format_ratio(ratio: float) -> str:
     return f"{100 * (ratio - 1):+.2f} %" if 0.1 < ratio < 10 else f"×{ratio:.2g}"
+
+
+def describe_work_changes(old: Result, new: Result) -> list[str]:
+    """Return the counts of a large job that have risen or fallen by more than their limits."""
+    if not old.traffic or not new.traffic:
+        return [] if old.traffic == new.traffic else ["its work is counted in only one of the results"]
+
+    counts = [
+        ("megabytes read", old.traffic.read, new.traffic.read, MAX_TRAFFIC_FACTOR),
+        ("megabytes written", old.traffic.written, new.traffic.written, MAX_TRAFFIC_FACTOR),
+        ("passes", old.passes, new.passes, MAX_PASS_FACTOR),
+    ]
+    # A change by one pass or megabyte never counts, so that small counts may vary too.
+    return [
+        f"the {name} changed from {before:g} to {after:g}"
+        for name, before, after, factor in counts
+        if max(before, after) > max(factor * min(before, after), min(before, after) + 1)
+    ]
 
 
 class Comparison:
@@ -82,7 +121,10 @@ class Comparison:
         self._ratios = {name: new.loss / old.loss for name, (old, new) in self._pairs.items()}
 
     def matches(self) -> bool:
-        """Return whether all losses, kinds and warnings are as recorded. Passes and digests depend on the host."""
+        """Return whether all losses, kinds and warnings are as recorded, and the work of the large jobs too.
+
+        Digests, and the passes of a small job, depend on the host.
+        """
         return not self._list_moved_jobs() and not self._describe_other_changes()
 
     def describe(self) -> str:
@@ -123,6 +165,7 @@ class Comparison:
                 lines.append(f"{name}: the columns changed from {old.kinds} to {new.kinds}")
             lines += [f"{name}: lost the warning {each}" for each in old.warnings if each not in new.warnings]
             lines += [f"{name}: has the new warning {each}" for each in new.warnings if each not in old.warnings]
+            lines += [f"{name}: {change}" for change in describe_work_changes(old, new)]
         return lines
 
     def _summarize(self) -> list[str]:

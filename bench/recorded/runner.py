@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 import tempfile
 from pathlib import Path
 
@@ -11,21 +12,25 @@ from bench.harness import Command, RunError, run
 from bench.harness.processes import ExitCodeError
 
 from .jobs import Job
-from .results import LOSS_FORMAT, Result, abbreviate_kinds, count_warnings
+from .results import LOSS_FORMAT, Result, Traffic, abbreviate_kinds, count_warnings
 from .rows import LABEL, Files, merge_files
 
 DIGEST_LENGTH = 8
 METRICS = {"squared": "rmse", "huber": "mae", "poisson": "deviance"}
+# A prefix that takes a file, and then a command whose counters it appends. A shell inherits those of its children.
+COUNT_TRAFFIC = "sh", "-c", '"$@" && cat /proc/$$/io >>"$0"'
 
 
 class Trainer:
     """Runs `hogwild train` with fixed options. It keeps its files in `directory`, and the latest model among them."""
 
-    def __init__(self, hogwild: Path, options: list[str], directory: Path) -> None:
+    def __init__(self, hogwild: Path, options: list[str], directory: Path, counts_traffic: bool) -> None:
         self._hogwild = hogwild
         self._options = [f"--label={LABEL}", "--threads=1", "--seed=1", *options]
         self._directory = directory
         self._model = directory / "model"
+        self._counters = directory / "counters"
+        self._prefix: Command = [*COUNT_TRAFFIC, self._counters] if counts_traffic else []
 
     def train_series(self, files: Files) -> list[dict]:
         """Train on the first file, update the model with each later one, and return the report of each run.
@@ -48,6 +53,12 @@ class Trainer:
         kinds = {column["name"]: column["kind"] for column in info["columns"]}
         return [kinds.get(column, "-") for column in columns]
 
+    def read_traffic(self) -> Traffic:
+        """Return the traffic of all runs so far. The constructor must have been told to count it."""
+        counters = self._counters.read_text()
+        totals = (sum(map(int, re.findall(rf"{name}: (\d+)", counters))) for name in ("rchar", "wchar"))
+        return Traffic(*(round(total / 1e6, 1) for total in totals))
+
     def _write(self, name: str, rows: pd.DataFrame) -> Path:
         rows.to_csv(self._directory / name, index=False)
         return self._directory / name
@@ -57,8 +68,9 @@ class Trainer:
         report = self._directory / "report.json"
         report.unlink(missing_ok=True)
         outputs = "--model", self._model, "--report", report
+        command: Command = [self._hogwild, "train", self._write("train.csv", rows), *self._options, *arguments]
         try:
-            run([self._hogwild, "train", self._write("train.csv", rows), *self._options, *arguments, *outputs])
+            run([*self._prefix, *command, *outputs])
         except ExitCodeError:
             if not report.exists() or not is_refused(json.loads(report.read_text())):
                 raise
@@ -88,9 +100,10 @@ def run_job(hogwild: Path, job: Job, instructions: str) -> Result:
     """Return the result of `job`. Several threads may call this at once."""
     files = job.division(job.source())
     with tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory:
-        trainer = Trainer(hogwild, [*job.options, f"--instructions={instructions}"], Path(directory))
+        trainer = Trainer(hogwild, [*job.options, f"--instructions={instructions}"], Path(directory), job.is_large)
         reports = trainer.train_series(files)
         kinds = trainer.read_kinds(files.test.columns.drop(LABEL))
+        traffic = trainer.read_traffic() if job.is_large else None
 
     return Result(
         loss=float(f"{read_loss(reports[-1]):{LOSS_FORMAT}}"),
@@ -98,4 +111,5 @@ def run_job(hogwild: Path, job: Job, instructions: str) -> Result:
         digest=reports[-1]["result"]["digest"][:DIGEST_LENGTH],
         kinds=abbreviate_kinds(kinds),
         warnings=count_warnings(message for report in reports for message in list_messages(report)),
+        traffic=traffic,
     )

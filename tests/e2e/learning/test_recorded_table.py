@@ -11,7 +11,15 @@ from support.wordnet import needs_wordnet
 
 sys.path.append(str(REPOSITORY))
 
-from bench.recorded.results import Comparison, Result, abbreviate_kinds, count_warnings, read_results, write_results
+from bench.recorded.results import (
+    Comparison,
+    Result,
+    Traffic,
+    abbreviate_kinds,
+    count_warnings,
+    read_results,
+    write_results,
+)
 
 TABLE = REPOSITORY / "bench/recorded/results.txt"
 RESULT = Result(loss=0.5, passes=10, digest="0123abcd", kinds="n3c", warnings=("first-warning", "second-warning*2"))
@@ -59,6 +67,18 @@ def test_a_worse_program_fails_until_its_results_are_written(tmp_path):
     assert run_table(*one_job, hogwild=worse).returncode == 0
 
 
+@pytest.mark.extended
+@needs_rdatasets
+def test_a_second_reading_of_a_large_file_is_noticed(tmp_path):
+    reads_twice = tmp_path / "reads_twice"
+    reads_twice.write_text(f'#!/bin/sh\n[ "$1" = train ] && cksum "$2"\nexec "{HOGWILD}" "$@"\n')
+    reads_twice.chmod(0o755)
+
+    failed = run_table("large/trips", hogwild=reads_twice)
+    assert failed.returncode == 1
+    assert failed.stdout.startswith("large/trips: the megabytes read changed from ")
+
+
 @pytest.mark.parametrize(
     ("change", "matches", "line"),
     [
@@ -72,10 +92,28 @@ def test_a_worse_program_fails_until_its_results_are_written(tmp_path):
         ({"warnings": (*RESULT.warnings, "third")}, False, "job: has the new warning third"),
     ],
 )
-def test_only_losses_kinds_and_warnings_must_match(change, matches, line):
+def test_only_losses_kinds_and_warnings_of_a_small_job_must_match(change, matches, line):
     comparison = Comparison({"job": RESULT}, {"job": RESULT._replace(**change)})
     assert comparison.matches() == matches
     assert line in comparison.describe().splitlines()
+
+
+@pytest.mark.parametrize(
+    ("change", "line"),
+    [
+        ({"traffic": Traffic(31, 0.9), "passes": 13}, None),
+        ({"traffic": Traffic(50, 0.1)}, "job: the megabytes read changed from 30 to 50"),
+        ({"traffic": Traffic(20, 0.1)}, "job: the megabytes read changed from 30 to 20"),
+        ({"traffic": Traffic(30, 25)}, "job: the megabytes written changed from 0.1 to 25"),
+        ({"passes": 20}, "job: the passes changed from 10 to 20"),
+        ({"traffic": None}, "job: its work is counted in only one of the results"),
+    ],
+)
+def test_the_work_of_a_large_job_must_match_too(change, line):
+    large = RESULT._replace(traffic=Traffic(read=30, written=0.1))
+    comparison = Comparison({"job": large}, {"job": large._replace(**change)})
+    assert comparison.matches() == (line is None)
+    assert line is None or line in comparison.describe().splitlines()
 
 
 def test_a_new_or_removed_job_does_not_match():
@@ -109,5 +147,6 @@ def test_kinds_are_abbreviated_in_their_order():
 
 def test_written_results_are_read_again(tmp_path):
     results = {"a": RESULT, "b": RESULT._replace(loss=1.2345e19, warnings=())}
+    results |= {f"large-{name}": result._replace(traffic=Traffic(30.5, 0)) for name, result in results.items()}
     write_results(tmp_path / "table.txt", results)
     assert read_results(tmp_path / "table.txt") == results
