@@ -43,8 +43,8 @@ ONE_PASS: list[Peer] = [VowpalWabbit(), *(VowpalWabbit(f"-b 22 -l {rate}") for r
 VOWPAL_WABBIT: list[Peer] = [*ONE_PASS, VowpalWabbit("-b 22 -l 0.25", passes=3)]
 DICTIONARY_PEERS: list[Peer] = [
     *VOWPAL_WABBIT,
-    *list_penalties(ScikitLearn, 1, 0.3, 0.1),
-    *list_penalties(Liblinear, 1, 0.3, 0.1),
+    *list_penalties(ScikitLearn, 1, 0.3),
+    *list_penalties(Liblinear, 1, 0.3),
     *map(FastText, (1, 2, 5)),
 ]
 # With thousands of rows for each weight, all penalties give the same model.

@@ -30,7 +30,8 @@ MIN_MESSAGE_CHARACTERS = 20
 MIN_TRAIN_MESSAGES, MAX_TRAIN_MESSAGES = 300, 1500  # per language
 MIN_TEST_MESSAGES, MAX_TEST_MESSAGES = 50, 300
 MIN_MAINTAINED_PACKAGES = 3
-MIN_PASSAGE_WORDS = 5
+MIN_PASSAGE_WORDS = 2
+TEST_PASSAGES = 20_000
 
 
 class Row(NamedTuple):
@@ -130,24 +131,20 @@ def build_maintainers() -> Split:
 
 
 def build_dictionary() -> Split:
-    """Return the senses and quotations of Webster's dictionary (GCIDE), labelled by the headword's part of speech.
-
-    The test rows come from other entries.
-    """
+    """Return the senses and quotations of Webster's dictionary (GCIDE), labelled by the headword's part of speech."""
     with unpack_packages(["dict-gcide"]) as root:
         text = gzip.decompress((root / "usr/share/dictd/gcide.dict.dz").read_bytes()).decode(errors="replace")
 
-    train, test = [], []
-    for index, entry in enumerate(re.split(r"\n\n(?=\S)", text)):
+    rows = []
+    for entry in re.split(r"\n\n(?=\S)", text):
         # Brackets enclose the etymology and the sources. The first line then has the headword and its part of speech.
         head, _, body = re.sub(r"\[[^][]*\]", "", entry).partition("\n")
         if part_of_speech := re.search(r"\\, (n|v|a|adv)\.", head):
-            passages = [
-                words for words in map(str.split, re.split(r"\n\s*\n", body)) if len(words) >= MIN_PASSAGE_WORDS
-            ]
-            rows = test if index % (2 * TEST_ONE_IN) == 0 else train
-            rows += [Row(part_of_speech[1], " ".join(words)) for words in passages]
-    return Split(shuffle(train), shuffle(test))
+            passages = map(str.split, re.split(r"\n\s*\n", body))
+            rows += [Row(part_of_speech[1], " ".join(words)) for words in passages if len(words) >= MIN_PASSAGE_WORDS]
+
+    rows = shuffle(rows)
+    return Split(rows[TEST_PASSAGES:], rows[:TEST_PASSAGES])
 
 
 def load_split(name: str) -> Split:

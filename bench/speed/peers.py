@@ -19,7 +19,7 @@ are at an equal loss:
   * the shortest `--solver sgd` of 0.25, 0.5, 1, 2 or 4 epochs that reaches the loss of Vowpal Wabbit's one pass
 
 Each peer gets a small search. Vowpal Wabbit tries its defaults, three learning rates with 22 bits, and three passes.
-scikit-learn and LIBLINEAR try two or three penalties, and fastText tries 1, 2 and 5 epochs. A tall problem needs no
+scikit-learn and LIBLINEAR try two penalties, and fastText tries 1, 2 and 5 epochs. A tall problem needs no
 search. bench/contests/jobs.py has the values. The peers' searches are cached, and no search counts towards a time.
 All searches judge by the test loss, which is the log loss or the RMSE.
 
