@@ -4,27 +4,39 @@ speed    `train`, and eight nodes with --split
 faults   a member that is killed during SGD, a killed coordinator, a slow member, and links of 1 Gbit/s
 modes    Hogwild! in async and sync mode, also with latency and with a slow coordinator
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
+sizes    the busiest node's CPU time and traffic: the paths on 32 nodes, kddb on 8, a hashed click log on 8, 32 and 100,
+         and a log ten times as long on 32 and 100
+alone    only the runs of `train` in `sizes`. With --baseline, later tables also show the gain over the old `train`
+links    the time of a pass at 100 Mbit/s, the paths at 1 Gbit/s, and the CPU time per encrypted byte
+peer     the paths on 8 and 32 machines, also with a killed coordinator, beside Vowpal Wabbit's cluster
 
-A machine is a process with one worker thread, a CPU quota and a network namespace. It has the socket buffers of a user
-without root, which net.core.rmem_max limits. A cluster of another size shares the quota of eight.
+At the end, it prints the tables of the last jobs, and from `sizes` and `links` an estimate for a billion rows of 40
+nonzeros and 2^24 weights, on 100 machines with 16 cores and links of 10 Gbit/s.
+
+The nodes have a key and default options. A machine is a process with one worker thread, a CPU quota and a network
+namespace. It has the socket buffers of a user without root, which net.core.rmem_max limits. A cluster of up to 32
+machines shares the quota of eight. Timers are not slowed down, so periodic work counts more in larger clusters.
 `train` runs once, because one thread with a fixed seed always does the same work.
 The runs on the same data take turns, and so do --hogwild and --baseline. Keep the host otherwise idle.
 
 Each result is stored at once, so the same command resumes after an interruption, and a higher --runs adds repeats.
 A file of results belongs to one program, host, --cores and --scale.
 
-Needs root, 3 GB of disk space, Debian 12 among apt's sources, its package iproute2, and: pip install numpy polars
+Needs root, 7 GB of disk space, Debian 12 among apt's sources, its package iproute2, and: pip install numpy polars
+100 nodes need 12 GB of memory, and a net.ipv4.neigh.default.gc_thresh3 of at least 16384.
+For the peer: pip install pandas scikit-learn vowpalwabbit
 """
 
+import contextlib
 import sys
 from argparse import ArgumentParser, Namespace
 from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.experiments import runner
+from bench.experiments import runner, tables
 from bench.experiments.data import prepare_data
-from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, Run, schedule
+from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, PEER_ROUTES, SIZE_RUNS, Run, schedule
 from bench.experiments.store import RESULTS, Store, describe_build_and_host
 from bench.harness import HOST_CORES, RunError, add_jobs, find_program, make_parser, print_header, print_row
 
@@ -68,7 +80,8 @@ def measure_missing(runs: list[Run], all_series: list[Series]) -> list[str]:
     for run in runs:
         rounds[run] += 1
         for series in all_series if rounds[run] % 2 else reversed(all_series):  # so that neither always runs first
-            if series.store.count(run) >= rounds[run]:
+            is_peer_again = run.route in PEER_ROUTES and series is not all_series[0]
+            if is_peer_again or series.store.count(run) >= rounds[run]:
                 continue
             try:
                 result = runner.measure(run, series.store, series.options)
@@ -87,9 +100,19 @@ def print_result(name: str, result: dict) -> None:
         result["run"],
         f"{result['seconds']:.1f}",
         "{sgd_start_seconds:.1f} to {sgd_end_seconds:.1f}".format_map(result) if "sgd_end_seconds" in result else "",
-        result["passes"],
+        result.get("passes", ""),
         f"{result['test_loss']:.4f}",
     )
+
+
+def print_tables(store: Store, baseline_path: Path) -> None:
+    """Print the tables for which all results are stored."""
+    old_store = Store(baseline_path) if baseline_path.exists() else None
+    if runs := [run for run in SIZE_RUNS if store.count(run) and store.count(run.alone)]:
+        print(f"\n{tables.format_sizes(store, runs, old_store)}")
+    for name in "links", "clusters", "estimate":
+        with contextlib.suppress(RunError):
+            print(f"\n{tables.TABLES[name](store)}")
 
 
 def main() -> None:
@@ -99,7 +122,7 @@ def main() -> None:
     parser.add_argument("--data", choices=DATA_NAMES, action="append", help="use only these data; repeatable")
     parser.add_argument("--cores", type=float, default=0.2, help="the CPU quota of a machine")
     parser.add_argument("--scale", type=float, default=1, help="a factor for the number of rows")
-    parser.add_argument("--limit", type=float, default=600, help="seconds after which a run of hogwild fails")
+    parser.add_argument("--limit", type=float, default=600, help="seconds after which a run fails")
     parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results, NAME.jsonl")
     parser.add_argument("--again", action="store_true", help="replace the results of the jobs and their baselines")
     options = parser.parse_args()
@@ -112,12 +135,14 @@ def main() -> None:
         parser.error("the selected jobs do not use these --data")
 
     all_series = [open_series("hogwild", options, runs, parser)]
+    baseline_path = options.results.with_suffix(".baseline.jsonl")
     if options.baseline:
-        changes = {"hogwild": options.baseline, "results": options.results.with_suffix(".baseline.jsonl")}
+        changes = {"hogwild": options.baseline, "results": baseline_path}
         all_series.append(open_series("baseline", Namespace(**vars(options) | changes), runs, parser))
     for run in runs:  # before the first measurement, which a missing source would otherwise waste
         prepare_data(run.data, options.scale)
 
     failed = measure_missing(schedule(runs, options.runs), all_series)
+    print_tables(all_series[0].store, baseline_path)
     if failed:
         raise RunError("\n  ".join(["these runs have no result:", *failed]))

@@ -9,14 +9,16 @@ import numpy as np
 import polars as pl
 
 from bench.data.arrays import load_arrays, prepare_arrays
-from bench.data.kddb import kddb_files
+from bench.data.hashed import hashed_files
+from bench.data.kddb import FIELDS, kddb_files
 from bench.data.paths import GROUP_COLUMN, hash_contents, path_files
 from bench.data.tables import click_files
 from bench.harness import Command, cached_file
 
 CLICK_ROWS = 1_000_000
 PATH_STRIDES = {"paths": 1, "tenth": 10}
-KDDB_ROWS = 1_000_000
+KDDB_ROWS = {"kddb": 1_000_000, "small-kddb": 163_000}  # The smaller one has about 2¹⁸ weights.
+HASHED_ROWS = {"hashed": 1_000_000, "long": 10_000_000}
 
 
 class Data(NamedTuple):
@@ -27,6 +29,7 @@ class Data(NamedTuple):
     rows: int
     checksum: str | None = None  # of a source that changes over time
     group: str | None = None  # the column that says which rows belong together; it is no feature
+    nonzeros: int | None = None  # of the training rows, if their generator fixes that number
 
     @property
     def training_arguments(self) -> Command:
@@ -53,9 +56,12 @@ def prepare_data(name: str, scale: float) -> Data:
     if name in PATH_STRIDES:
         train, test = path_files(stride=max(1, round(PATH_STRIDES[name] / scale)))
         return Data(train, test, count_rows(train), hash_contents(), GROUP_COLUMN)
-    if name == "kddb":
-        rows = round(KDDB_ROWS * scale)
+    if name in KDDB_ROWS:
+        rows = round(KDDB_ROWS[name] * scale)
         return Data(*kddb_files(rows), rows)
+    if name in HASHED_ROWS:
+        rows = round(HASHED_ROWS[name] * scale)
+        return Data(*hashed_files(rows), rows, nonzeros=rows * FIELDS)
     if name == "clicks":
         rows = round(CLICK_ROWS * scale)
         return Data(*click_files(rows), rows)

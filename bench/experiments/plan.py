@@ -3,9 +3,11 @@
 from typing import NamedTuple
 
 MACHINES = 8
+MAX_TIMED_MACHINES = 32
 SPEED_DATA = "paths", "clicks", "kddb"
 MODE_DATA = "tenth"
-DATA_NAMES = *SPEED_DATA, MODE_DATA
+DATA_NAMES = *SPEED_DATA, MODE_DATA, "small-kddb", "hashed", "long"
+PEER_ROUTES = {"vw": "one pass", "vw-bfgs": "with L-BFGS"}
 MODES = "async", "sync"
 ROUND_TRIP_MS = 50
 SLOW_SPEED = 0.25
@@ -19,8 +21,8 @@ class Run(NamedTuple):
     data : str
         One of DATA_NAMES.
     route : str
-        "train" for one machine. The others have `nodes`: "split" for nodes with --split, and "whole" for nodes that
-        read all rows.
+        "train" for one machine. The others have `nodes`: "split" for nodes with --split, "whole" for nodes that
+        read all rows, and PEER_ROUTES for Vowpal Wabbit's cluster.
     mode, solver : str
         The values of --mode and --solver.
     round_trip_ms : int
@@ -32,7 +34,7 @@ class Run(NamedTuple):
         "member", which has SLOW_SPEED from its start; or "coordinator", which has it once the run exists.
     nodes : int
         The size of the cluster. The route "train" ignores it.
-    link_gbit : int or None
+    link_gbit : float or None
         The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
     """
 
@@ -44,7 +46,7 @@ class Run(NamedTuple):
     killed: str | None = None
     slowed: str | None = None
     nodes: int = MACHINES
-    link_gbit: int | None = None
+    link_gbit: float | None = None
 
     @property
     def machines(self) -> int:
@@ -52,21 +54,30 @@ class Run(NamedTuple):
 
     @property
     def quota_factor(self) -> float:
-        """The factor for a machine's quota. All clusters have the same total, so that the largest fits the host."""
-        return 1 if self.machines == 1 else MACHINES / self.machines
+        """The factor for a machine's quota.
+
+        Clusters have the same total, so that they fit the host. Machines with limited links mostly wait, and keep their
+        quota. Beyond MAX_TIMED_MACHINES, the timers would use up a smaller quota, so only CPU times are meaningful.
+        """
+        return 1 if self.machines == 1 or self.link_gbit else MACHINES / min(self.machines, MAX_TIMED_MACHINES)
 
     @property
     def is_repeated(self) -> bool:
         """Whether --runs applies.
 
-        `train` does the same work in each run, and a cluster with another quota has no comparable elapsed time.
+        `train` and the peer do the same work in each run, and the larger clusters are expensive.
         """
-        return self.machines == MACHINES
+        return self.machines == MACHINES and self.route not in PEER_ROUTES
 
     @property
     def baseline(self) -> Run:
-        """The run of hogwild's nodes on the same data, with default options and without faults."""
-        return Run(self.data)
+        """The run of hogwild's nodes on the same data and machines, with default options and without faults."""
+        return Run(self.data, nodes=self.nodes)
+
+    @property
+    def alone(self) -> Run:
+        """The run of `train` on the same data."""
+        return Run(self.data, "train")
 
     def __str__(self) -> str:
         changed = [name for name in self._fields[2:] if getattr(self, name) != self._field_defaults[name]]
@@ -87,12 +98,35 @@ MODE_RUNS = {
     "a coordinator at a quarter of the speed": MODE_BASELINE._replace(slowed="coordinator"),
 }
 SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
+WIDE_RUN = Run("kddb")
+LARGEST_RUN = Run("long", nodes=100)
+SIZE_RUNS = [
+    Run("paths", nodes=32),
+    WIDE_RUN,
+    *(Run("hashed", nodes=nodes) for nodes in (8, 32, 100)),
+    Run("long", nodes=32),
+    LARGEST_RUN,
+]
+SLOW_LINK_RUN = Run("small-kddb", nodes=32, link_gbit=0.1)
+# The runs that the README compares at each size.
+PEER_RUNS = {
+    nodes: [
+        Run("paths", nodes=nodes),
+        Run("paths", nodes=nodes, killed="coordinator"),
+        *(Run("paths", route, nodes=nodes) for route in PEER_ROUTES),
+    ]
+    for nodes in (MACHINES, MAX_TIMED_MACHINES)
+}
 # A baseline comes before the runs that depend on its time.
 EXPERIMENTS = {
     "speed": [Run(data, route) for route in ("train", "split") for data in SPEED_DATA],
     "faults": [Run("paths"), *FAULT_RUNS.values()],
     "modes": [run._replace(mode=mode) for run in MODE_RUNS.values() for mode in MODES],
     "scaling": SCALING_RUNS,
+    "alone": [run.alone for run in SIZE_RUNS],
+    "sizes": [each for run in SIZE_RUNS for each in (run.alone, run)],
+    "links": [Run("paths"), FAULT_RUNS["links of 1 Gbit/s"], WIDE_RUN, SLOW_LINK_RUN],
+    "peer": [Run("paths", "train"), *(run for runs in PEER_RUNS.values() for run in runs)],
 }
 
 

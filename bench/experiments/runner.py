@@ -10,13 +10,15 @@ from argparse import Namespace
 from datetime import datetime
 from pathlib import Path
 
-from bench.harness import Command, RunError, limit_cpu, measure_test_loss
+from bench import harness
+from bench.harness import Command, RunError, measure_test_loss
 from bench.harness.groups import POLL_SECONDS, ProcessGroup
 from bench.harness.limits import limit_running_process
-from bench.harness.network import WITHOUT_NET_ADMIN, create_hosts
 
 from .data import format_source, load_into_page_cache, prepare_data
-from .plan import SLOW_SPEED, Run
+from .emulation import create_machines
+from .meter import PhaseMeter
+from .plan import MACHINES, PEER_ROUTES, SLOW_SPEED, Run
 from .store import Store, measure_sgd_seconds
 
 
@@ -50,17 +52,16 @@ class Measurement:
         self.fault_delay = store.median(run.baseline, figure) / 2 if run.killed else 0
         self.fault_seconds = None  # the time at which the fault was caused
         self.awaits_fault = bool(run.killed) or run.slowed == "coordinator"
+        self.meter = None  # follows the coordinator of a run without faults
 
-        quotas = [run.quota_factor * options.cores] * run.machines
-        if run.slowed == "member":
-            quotas[-1] = self.slow_cores
-        limits = [resources.enter_context(limit_cpu(quota)) for quota in quotas]
-        # A machine with a fifth of a core gets a fifth of the link, so that both keep their shares of the time.
-        bits_per_second = run.link_gbit * 1e9 * max(quotas) if run.link_gbit else None
-        self.hosts = resources.enter_context(create_hosts(run.machines, run.round_trip_ms, bits_per_second))
+        self.key = self.directory / "cluster.key"
+        self.key.touch(0o600)
+        self.key.write_text(harness.run([self.hogwild, "keygen"]).stdout)
+
+        machines = create_machines(run, options.cores, resources)
+        self.hosts = [machine.host for machine in machines]
         load_into_page_cache([self.data.train])
-        prefixes = [[*host.prefix, *limit, *WITHOUT_NET_ADMIN] for host, limit in zip(self.hosts, limits)]
-        commands = [[*prefix, *self.make_command(index)] for index, prefix in enumerate(prefixes)]
+        commands = [[*machine.prefix, *self.make_command(index)] for index, machine in enumerate(machines)]
         self.group = ProcessGroup(commands, self.directory)
 
     def find_output(self, index: int) -> Path:
@@ -68,14 +69,19 @@ class Measurement:
 
     def make_command(self, index: int) -> Command:
         flags = [*self.data.training_arguments, "--threads", 1, "--solver", self.run.solver]
-        if self.data.train.suffix == ".csv":
-            flags += ["--hash", 18]  # the model must not depend on the memory of a machine
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()
             return [self.hogwild, "train", *flags, "--model", output / "model.bin", "--report", output / "report.json"]
         flags += ["--mode", self.run.mode, "--name", output.name, "--out", output, "--log-level", 2]
-        flags += ["--gossip", f"{self.hosts[index].address}:7420", "--expect", self.run.machines, "--insecure"]
+        flags += [
+            "--gossip",
+            f"{self.hosts[index].address}:7420",
+            "--expect",
+            self.run.machines,
+            "--key-file",
+            self.key,
+        ]
         if self.run.route == "split":
             flags += ["--split"]
         if index > 0:
@@ -96,7 +102,17 @@ class Measurement:
             coordinator = self.find_coordinator()
             if coordinator is not None:
                 self.cause_fault(coordinator)
-        return self.group.poll()
+
+        has_ended = self.group.poll()
+        if self.run.route == "split" and not self.run.killed:
+            self.follow_coordinator()
+        return has_ended
+
+    def follow_coordinator(self) -> None:
+        if not self.meter and (coordinator := self.find_coordinator()) is not None:
+            self.meter = PhaseMeter(self.group, coordinator)
+        if self.meter:
+            self.meter.poll()
 
     def is_fault_due(self) -> bool:
         starts = self.find_event("training_started") if self.run.killed == "trainer" else [0]
@@ -130,6 +146,7 @@ class Measurement:
         return {
             "run": self.run,
             "rows": self.data.rows,
+            "nonzeros": self.data.nonzeros,
             "checksum": self.data.checksum,
             "file_bytes": self.data.train.stat().st_size,
             "seconds": round(self.group.seconds, 3),
@@ -141,13 +158,14 @@ class Measurement:
         }
 
     def summarize_nodes(self) -> dict:
-        """Return the traffic, and the times of SGD and of the fault."""
+        """Return the traffic, the times of SGD and of the fault, and the costs of the phases."""
         starts, end = self.find_event("training_started"), max(self.find_event("training_stopped"))
         return {
             "link_bytes": [host.count_bytes() for host in self.hosts],
             "sgd_start_seconds": round(min(starts), 3),
             "sgd_end_seconds": round(end, 3),
             "fault_seconds": self.fault_seconds,
+            "phases": self.meter.summarize() if self.meter else {},
         }
 
     def measure_test_loss(self) -> float:
@@ -156,15 +174,19 @@ class Measurement:
 
 
 def measure(run: Run, store: Store, options: Namespace) -> dict:
-    """Return the result of `run`. If it kills a node, its baseline must be in `store`."""
+    """Return the result of `run`. If it kills a node or measures the peer, its baseline must be in `store`."""
+    kind = Measurement
+    if run.route in PEER_ROUTES:
+        from .peer_runner import PeerMeasurement as kind  # needs more packages than the other runs
+
     with contextlib.ExitStack() as resources:
-        measurement = Measurement(run, store, options, resources)
+        measurement = kind(run, store, options, resources)
         host_before = read_host_cpu_seconds()
         group = resources.enter_context(measurement.group)
         while not measurement.poll():
             if group.seconds > options.limit:
                 raise RunError(f"{run}: still running after {options.limit:g} s; see --limit")
-            time.sleep(POLL_SECONDS)
+            time.sleep(POLL_SECONDS * max(1, run.machines / MACHINES))  # Polling takes CPU time for each node.
 
         other_seconds = read_host_cpu_seconds() - host_before - sum(group.cpu_seconds)
         return measurement.collect() | {"other_cores": round(max(0, other_seconds) / group.seconds, 2)}

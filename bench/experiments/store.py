@@ -73,6 +73,10 @@ class Store:
     def median(self, run: Run, figure: Figure = "seconds") -> float:
         return statistics.median(self.list_values(run, figure))
 
+    def find_cores(self, run: Run) -> float:
+        """Return the CPU quota of a machine of `run`. Multiplying by it gives the time of machines with a whole core."""
+        return self.find_all(run)[0]["setup"]["cores"] * run.quota_factor
+
     def count(self, run: Run) -> int:
         return sum(result["run"] == run for result in self.results)
 

@@ -7,10 +7,24 @@ import statistics
 
 from bench.harness import format_table
 
-from .plan import FAULT_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, Run
-from .store import Figure, Store, find_max_cpu_seconds, measure_sgd_seconds
+from .costs import format_estimate, measure_pass_seconds, measure_seconds_per_byte
+from .plan import (
+    FAULT_RUNS,
+    MACHINES,
+    MODE_RUNS,
+    MODES,
+    PEER_ROUTES,
+    PEER_RUNS,
+    SCALING_RUNS,
+    SIZE_RUNS,
+    SLOW_LINK_RUN,
+    SPEED_DATA,
+    Run,
+)
+from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes, measure_sgd_seconds
 
 PATHS = Run("paths")
+NOUNS = {"paths": "paths", "kddb": "kddb", "hashed": "hashed clicks", "long": "hashed clicks"}
 
 
 def format_seconds(store: Store, run: Run, figure: Figure = "seconds") -> str:
@@ -97,6 +111,62 @@ def format_modes(store: Store) -> str:
     return format_table(names, [make_row(name, run) for name, run in MODE_RUNS.items()])
 
 
+def format_sizes(store: Store, runs: list[Run] = SIZE_RUNS, old_store: Store | None = None) -> str:
+    """Return the gain of each of `runs` over `train`. With `old_store`, add the gain over an old program's `train`."""
+
+    def format_speed_up(run: Run, alone_store: Store) -> str:
+        if not alone_store.count(run.alone):
+            return ""
+        return (
+            f"**{alone_store.median(run.alone, find_max_cpu_seconds) / store.median(run, find_max_cpu_seconds):.1f}**"
+        )
+
+    def make_row(run: Run) -> list:
+        return [
+            f"{store.median(run, 'rows'):,.0f} {NOUNS[run.data]}",
+            f"{store.median(run, 'weights'):,.0f}",
+            run.nodes,
+            f"{store.median(run, find_max_cpu_seconds):.2f}",
+            *(format_speed_up(run, each) for each in filter(None, [store, old_store])),
+            f"{store.median(run, find_max_link_megabytes):,.0f}",
+            ", ".join(f"{store.median(each, 'test_loss'):.4f}" for each in (run.alone, run)),
+        ]
+
+    speed_ups = ["speed-up", "over the old `train`"] if old_store else ["speed-up"]
+    names = ["rows", "weights", "nodes", "busiest node, CPU s", *speed_ups, "busiest link, MB", "test losses"]
+    return format_table(names, map(make_row, runs))
+
+
+def format_links(store: Store) -> str:
+    run = SLOW_LINK_RUN
+    one_pass = f"an exact pass with {store.median(run, 'weights'):,.0f} weights on {run.nodes} machines"
+    slowdown = store.median(FAULT_RUNS["links of 1 Gbit/s"]) / store.median(PATHS)
+    rows = [
+        [
+            f"{one_pass} with links of {1000 * run.link_gbit:g} Mbit/s",
+            f"{1000 * measure_pass_seconds(store, run):,.0f} ms",
+        ],
+        [f"the paths on {MACHINES} machines with links of 1 Gbit/s, over unlimited links", f"{slowdown:.2f}"],
+        [
+            "the network thread's CPU time per encrypted byte",
+            f"{1e9 * measure_seconds_per_byte(store, 'passes'):.1f} ns",
+        ],
+    ]
+    return format_table(["cost of the network", "measured"], rows)
+
+
+def format_clusters(store: Store) -> str:
+    """Return the times of hogwild and of the peer on the paths, scaled to machines with a whole core."""
+
+    def format_cell(run: Run) -> str:
+        return f"{store.median(run) * store.find_cores(run):.1f} s, {store.median(run, 'test_loss'):.3f}"
+
+    peer_names = [f"Vowpal Wabbit, {name}" for name in PEER_ROUTES.values()]
+    names = ["machines", "hogwild: time, test loss", "with the coordinator killed halfway", *peer_names]
+    rows = [[nodes, *map(format_cell, runs)] for nodes, runs in PEER_RUNS.items()]
+    return format_table(names, [[1, format_cell(PATHS.alone), *[""] * (len(names) - 2)], *rows])
+
+
 TABLES = {
     "conditions": format_conditions,
     "summary": format_summary,
@@ -104,4 +174,8 @@ TABLES = {
     "scaling": format_scaling,
     "faults": format_faults,
     "modes": format_modes,
+    "sizes": format_sizes,
+    "links": format_links,
+    "clusters": format_clusters,
+    "estimate": format_estimate,
 }

@@ -13,6 +13,7 @@ import struct
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from .processes import Command, RunError, run
@@ -44,6 +45,17 @@ class Host(NamedTuple):
     def prefix(self) -> Command:
         """The prefix that runs a command on this host. `ip netns exec` would hide the control groups."""
         return ["nsenter", f"--net=/run/netns/{self.namespace}"]
+
+    def listen(self) -> socket.socket:
+        """Return a TCP socket that listens on a free port of this host."""
+
+        def create_server() -> socket.socket:
+            with open(f"/run/netns/{self.namespace}") as namespace:
+                os.setns(namespace, os.CLONE_NEWNET)
+            return socket.create_server((self.address, 0))
+
+        with ThreadPoolExecutor(1) as thread:  # Only this thread enters the namespace, and its socket stays there.
+            return thread.submit(create_server).result()
 
     def count_bytes(self) -> int:
         """Return the sum of the bytes that the host has sent and received."""

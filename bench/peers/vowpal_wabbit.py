@@ -23,5 +23,5 @@ def run_pass(arguments: str) -> None:
 
 def measure_test_loss(model: str | Path, lines: Path) -> float:
     """Return the log loss of a model on a file in Vowpal Wabbit's format."""
-    tested = run([*COMMAND, "--data", lines, "--initial_regressor", model, "--testonly"])
+    tested = run([*COMMAND, "--data", lines, "--initial_regressor", model, "--testonly", "--predict_only_model"])
     return float(re.search(r"average loss = (\S+)", tested.stdout + tested.stderr)[1])

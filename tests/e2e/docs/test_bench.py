@@ -147,9 +147,10 @@ def test_emulated_machines_are_measured_once_and_in_one_setup(machines, tmp_path
 
 @pytest.mark.slow
 @needs_root
-def test_programs_take_turns_on_machines_that_cannot_force_large_buffers(machines, tmp_path):
+def test_programs_take_turns_on_machines_with_a_key_and_without_large_buffers(machines, tmp_path):
     old = tmp_path / "old"
-    old.write_text(f'#!/bin/sh\n[ "$1" = node ] && grep CapEff /proc/$$/status >>capabilities\nexec "{HOGWILD}" "$@"\n')
+    record = 'grep CapEff /proc/$$/status >>capabilities && echo "$@" >>arguments'
+    old.write_text(f'#!/bin/sh\n[ "$1" = node ] && {record}\nexec "{HOGWILD}" "$@"\n')
     old.chmod(0o755)
 
     table = machines("--hogwild", HOGWILD, "--baseline", old, "--runs", "2").stdout
@@ -159,6 +160,8 @@ def test_programs_take_turns_on_machines_that_cannot_force_large_buffers(machine
     assert len((tmp_path / "results.baseline.jsonl").read_text().splitlines()) == 3
     masks = (tmp_path / "capabilities").read_text().split()[1::2]
     assert [int(mask, 16) >> CAP_NET_ADMIN & 1 for mask in masks] == [0] * 16
+    arguments = (tmp_path / "arguments").read_text()
+    assert (arguments.count("--key-file"), arguments.count("--hash")) == (16, 0)
 
 
 @pytest.mark.slow

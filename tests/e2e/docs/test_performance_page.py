@@ -17,16 +17,18 @@ from bench.development.performance import measure_missing
 from bench.experiments import parts
 from bench.experiments.pages import DOCUMENTS, write_documents
 from bench.experiments.parts import PARTS, RECORDS, Part, read_lines, read_records
+from bench.experiments.store import Store
+from bench.experiments.tables import TABLES
 from bench.harness import RunError
 
-MACHINES, INTERFACES = PARTS["machines"].results, PARTS["interfaces"].results
+MACHINES, INTERFACES, PEERS = (PARTS[name].results for name in ("machines", "interfaces", "peers"))
 SETUP = {"commit": "abc1234", "processor": "Z80", "host_cores": 2}
 
 
 @pytest.fixture
 def checkout(tmp_path: Path) -> Path:
     """Returns a directory with copies of the documents and the stored results."""
-    for name in *DOCUMENTS, RECORDS, MACHINES, INTERFACES:
+    for name in *DOCUMENTS, RECORDS, MACHINES, INTERFACES, PEERS:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         if (REPOSITORY / name).exists():
             shutil.copyfile(REPOSITORY / name, tmp_path / name)
@@ -53,12 +55,15 @@ def fill_table(checkout: Path, name: str) -> str:
 def test_the_documents_show_the_stored_results(checkout: Path) -> None:
     write_documents(checkout)
     assert read_documents(checkout) == read_documents(REPOSITORY)
-    assert (checkout / "docs/images/scaling.svg").read_text() == (REPOSITORY / "docs/images/scaling.svg").read_text()
+    plots = {path.name: path.read_text() for path in checkout.glob("docs/images/*")}
+    assert "scaling.svg" in plots
+    assert plots == {name: (REPOSITORY / "docs/images" / name).read_text() for name in plots}
 
 
 def test_the_page_names_one_commit_only_if_all_results_have_it(checkout: Path) -> None:
     (checkout / RECORDS).write_text(json.dumps({"trees": {"setup": SETUP}}))
     write_lines(checkout / INTERFACES, [{"setup": SETUP}])
+    write_lines(checkout / PEERS, [{"setup": SETUP}])
     write_lines(checkout / MACHINES, [result | {"setup": SETUP} for result in read_lines(checkout / MACHINES)])
     assert "*All figures are from commit abc1234 on 2 cores (Z80).*" in fill_table(checkout, "origin")
 
@@ -87,6 +92,41 @@ def test_a_table_shows_the_median_its_range_and_its_ratio(checkout: Path) -> Non
         result["seconds"] = slowed_seconds.pop() if result["run"]["slowed"] == "member" else 40
     write_lines(checkout / MACHINES, results)
     assert "a quarter of the speed | 60.0 (50.0–90.0) | **1.50** |" in fill_table(checkout, "faults")
+
+
+def test_the_clusters_are_compared_as_if_each_machine_had_a_whole_core(checkout: Path) -> None:
+    variants = {40: {}, 60: {"killed": "coordinator"}, 20: {"route": "vw"}, 80: {"route": "vw-bfgs"}}
+    results = [{"run": {"data": "paths", "route": "train"}, "seconds": 100, "test_loss": 0.1}]
+    for nodes in 8, 32:
+        for seconds, variant in variants.items():
+            results.append({"run": {"data": "paths", "nodes": nodes, **variant}, "seconds": seconds, "test_loss": 0.2})
+    write_lines(checkout / MACHINES, [result | {"setup": {"cores": 0.2}} for result in results])
+
+    table = TABLES["clusters"](Store(checkout / MACHINES))
+    assert table.splitlines()[2:] == [
+        "| 1 | 20.0 s, 0.100 |  |  |  |",
+        "| 8 | 8.0 s, 0.200 | 12.0 s, 0.200 | 4.0 s, 0.200 | 16.0 s, 0.200 |",
+        "| 32 | 2.0 s, 0.200 | 3.0 s, 0.200 | 1.0 s, 0.200 | 4.0 s, 0.200 |",
+    ]
+
+
+def test_the_estimate_follows_from_the_measured_costs(checkout: Path) -> None:
+    sgd = {"seconds": 2, "network_seconds": 0.1, "link_bytes": 1e7, "passes": 1}  # 10 ns per byte
+    passes = {"seconds": 8, "network_seconds": 0.2, "link_bytes": 1e8, "passes": 4}  # 2 ns per byte
+    cluster = {"seconds": 15, "weights": 1e6, "passes": 10, "phases": {"sgd": sgd, "passes": passes}}
+    results = [
+        {"run": {"data": "long", "route": "train"}, "cpu_seconds": [20], "nonzeros": 1e8},
+        {"run": {"data": "long", "nodes": 100}, **cluster},
+        {"run": {"data": "kddb"}, **cluster},
+        # A pass takes 0.4 s on whole cores, and a vector of 1 MB takes 0.08 s.
+        {"run": {"data": "small-kddb", "nodes": 32, "link_gbit": 0.1}, **cluster, "weights": 250_000},
+    ]
+    write_lines(checkout / MACHINES, [result | {"setup": {"cores": 0.2}} for result in results])
+
+    # With W = 2²⁴, the parts are 200 ns × 4·10¹⁰ / 1,600 cores; 1 µs × W × log₈ 100; 10 bytes × 10 ns × W;
+    # and 10 passes × 5 vectors × log₃₂ 100 × 4 W bytes × 2 ns.
+    table = TABLES["estimate"](Store(checkout / MACHINES))
+    assert re.findall(r"(?m)(\d+)\** \|$", table) == ["5", "37", "2", "9", "53", "500"]
 
 
 def test_the_interfaces_are_summarized_by_their_ratios_to_the_fastest_peer(checkout: Path) -> None:
