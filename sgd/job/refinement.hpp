@@ -20,7 +20,7 @@ namespace hogwild::sgd {
 
 /// Returns the frequency of each class over both the earlier and the new rows of `spec`, for use in
 /// temperature scaling. The frequencies are smoothed, so all are positive. Returns an empty vector
-/// unless the model is multiclass and has intercepts.
+/// unless the model has several outputs, and intercepts.
 ///
 /// Every row with a positive sample weight counts once. A larger prior lowers the scaled score, so
 /// weighted frequencies would work against the sample weights and class weights.

@@ -256,7 +256,8 @@ void separate_score_factor(const RunSpec& spec, Weights& weights, Problem& probl
   if (!model.settings) return;
 
   const double factor = model.settings->score_factor;
-  scale_scores(1.0 / factor, to_log_priors(model.settings->class_priors), weights);
+  scale_scores(1.0 / factor, to_log_priors(model.settings->class_priors, model.is_multilabel),
+               weights);
   if (spec.settings.is_lambda_automatic && problem.loss == model.loss) {
     problem.score_factor = factor;
   }

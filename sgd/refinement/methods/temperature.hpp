@@ -14,7 +14,8 @@
 //     scaled score = log prior + f·(score − log prior)
 //
 // Scaling the whole score would raise the prior to the power f, making rare classes far too
-// unlikely.
+// unlikely. The labels of a multilabel model are independent, so each has the log-odds of its prior
+// in place of the log prior.
 //
 // A pass sums the validation loss and its slope at a few fixed factors, because such sums can be
 // added across threads and nodes. The best factor is interpolated from the totals. The solver
@@ -44,8 +45,10 @@ struct ScaledLoss {
 /// factor found during validation, and `unseen_share` is the fraction of rows that were held out.
 [[nodiscard]] double extrapolate_score_factor(double factor, double unseen_share);
 
-/// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0.
-[[nodiscard]] std::vector<double> to_log_priors(std::span<const double> class_priors);
+/// Returns the logarithms of the positive `class_priors`, shifted to a mean of 0. If
+/// `is_multilabel`, returns their log-odds instead.
+[[nodiscard]] std::vector<double> to_log_priors(std::span<const double> class_priors,
+                                                bool is_multilabel = false);
 
 /// Applies the score factor `factor` to the `weights` of a classifier. Calling this again with
 /// 1/`factor` undoes the change. `log_priors` has one element per class, or is empty if the whole
