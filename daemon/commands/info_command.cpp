@@ -114,6 +114,10 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
       text += " (guessed); if you use --threshold, you must also pass --positive";
     }
     summary.push_back({"positive", text});
+  } else if (model.threshold) {
+    summary.push_back(
+        {"threshold",
+         fmt::format("a label is predicted if its probability exceeds {}", *model.threshold)});
   }
   summary.push_back({"input", describe_expected_input(model, interface)});
 

@@ -250,8 +250,11 @@ void print_start(const TrainJob& job) {
   print_prose(stdout, describe_objective(job));
 
   if (const auto threshold = job.spec.settings.threshold) {
-    print_prose(stdout, fmt::format("the model predicts \"{}\" if its probability exceeds {}",
-                                    name_positive_class_of_job(job), *threshold));
+    const std::string predicted = job.spec.constants.labels.is_multilabel
+                                      ? "each label"
+                                      : fmt::format("\"{}\"", name_positive_class_of_job(job));
+    print_prose(stdout, fmt::format("the model predicts {} if its probability exceeds {}",
+                                    predicted, *threshold));
   }
   if (job.data.count_unknown_test_labels() > 0) {
     print_prose(

@@ -32,6 +32,10 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
   }
 
   if (is_loss_given) return std::nullopt;
+  if (labels.is_multilabel) {
+    return "the labels are tags, so each gets a logistic regression; use --loss to choose another "
+           "model";
+  }
   if (!labels.is_regression()) {
     return "the labels are classes, so this is a logistic regression; use --loss to choose another "
            "model";

@@ -348,6 +348,8 @@ bool may_be_lines_of_text(const std::string& text) {
     return sgd::has_unknown_format(text);
   }
 
+  if (source->format == sgd::InputFormat::kText) return true;
+
   // A label, a tab and a text are also a table, so such files are often named like one.
   const std::filesystem::path name = sgd::to_lower(sgd::list_files(source->path).front());
   return name.extension() == ".tsv" || name.stem().extension() == ".tsv";

@@ -1,5 +1,10 @@
 #include "daemon/load/saved_reading.hpp"
 
+#include <algorithm>
+
+#include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/values/fasttext_lines.hpp"
+#include "sgd/input/table/values/label_list.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
@@ -21,6 +26,13 @@ std::optional<SavedReading> SavedReading::of(const sgd::RunSpec& spec) {
 
 bool SavedReading::has_options(const sgd::JobOptions& options) const {
   return (!recipe_ || options.table == table_) && !options.is_sharded.value_or(false);
+}
+
+bool SavedReading::has_literal_classes() const {
+  if (!recipe_ || recipe_->has_tags || recipe_->is_fasttext) return false;
+  return std::ranges::any_of(recipe_->classes, [](const std::string& name) {
+    return sgd::has_several_labels(name) || name.starts_with(sgd::kFastTextPrefix);
+  });
 }
 
 bool SavedReading::may_be_refitted(const sgd::LocalData& data) const {

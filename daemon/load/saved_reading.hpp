@@ -24,6 +24,8 @@ class SavedReading {
   [[nodiscard]] bool is_divided() const { return files_id_ != 0; }
   /// Returns true if `options` ask for the same reading as the options of the run.
   [[nodiscard]] bool has_options(const sgd::JobOptions& options) const;
+  /// Returns the value of sgd::RecipeOptions::keeps_literal_classes with which the run resumes.
+  [[nodiscard]] bool has_literal_classes() const;
   /// Returns true if `data` may be the run's rows in a different reading. Only reading them again
   /// in the saved way can show that they are.
   [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data) const;

@@ -67,12 +67,13 @@ constexpr OptionSpec kOptions[] = {
      {}, "csv for .csv and .tsv, jsonl for .jsonl, .ndjson and .json, otherwise svmlight",
      "Input format: csv, jsonl or text. Use it if the file extension does not show the format. "
      "With csv, a file that is named or starts like JSON Lines is still read as such. In the text "
-     "format, each line is either `LABEL<TAB>TEXT` or just `TEXT`.",
+     "format, each line is `LABEL<TAB>TEXT`, or `__label__A __label__B TEXT` as for fastText, or "
+     "just `TEXT`. A file in fastText's format needs no --from.",
      member_target<&TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "the label column of the model or recipe, or else the column named label",
-     "Name of the column to predict, or `last`. The column may contain numbers or class names. To "
-     "select a nested field, use a dotted name such as meta.topic. With this option, a file of an unknown format is read as a table.",
+     "Name of the column to predict, or `last`. The column may contain numbers, class names "
+     "or lists of tags. To select a nested field, use a dotted name such as meta.topic. With this option, a file of an unknown format is read as a table.",
      job_target<&TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set column types, as in id=ignored,a=text. KIND is numeric, date, categorical, text, "
@@ -424,8 +425,8 @@ constexpr OptionSpec kOptions[] = {
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
      "as in the model, otherwise 0.5",
      "Probability threshold for the positive class. The positive class is predicted if its probability exceeds P. Lower P to predict the positive class more "
-     "often, or raise P to predict it less often. The threshold is stored in the model. Requires "
-     "the logistic loss.",
+     "often, or raise P to predict it less often. With tags, P applies to each tag. The threshold "
+     "is stored in the model. Requires the logistic loss.",
      job_target<&JobOptions::threshold, &ModelOptions::threshold>(),
      ValueRange{0, 1, /*is_min_exclusive=*/true}},
     {"keep-state", {}, kExportCommand, {}, "off",

@@ -140,6 +140,7 @@ function createClassBars({ probabilities, scores }) {
 function createPrediction({ predictions: [prediction], warnings = [] }, texts) {
   const { label, score, scores, probabilities, words = [] } = prediction;
   const { task, label_column: column, positive_class: positive, threshold } = formModel;
+  const subject = task === "multilabel" ? "A label" : `“${positive}”`;
 
   let confidence = null;
   if (probabilities || scores) {
@@ -154,7 +155,7 @@ function createPrediction({ predictions: [prediction], warnings = [] }, texts) {
     element("b", { class: "figure" }, formatLabel(label)),
     confidence,
     isKnown(threshold) &&
-    element("p", { class: "soft" }, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
+    element("p", { class: "soft" }, `${subject} is predicted above ${formatNumber(100 * threshold)} %.`),
     ...createWordExplanations(words, new Map(formModel.columns?.map(({ name }, index) => [name, texts[index]]))),
     !isModelFinal && element("p", { class: "soft" }, "The model is still being trained, so this answer may change."),
     ...warnings.map((warning) => element("p", { class: "warning" }, warning)),

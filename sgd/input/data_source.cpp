@@ -13,6 +13,7 @@
 #include "sgd/input/formats/svmlight.hpp"
 #include "sgd/input/formats/svmlight_source.hpp"
 #include "sgd/input/formats/synthetic.hpp"
+#include "sgd/input/table/values/fasttext_lines.hpp"
 #include "sgd/rows/io/file_type.hpp"
 #include "sgd/rows/io/input_file.hpp"
 #include "sgd/rows/io/line_reader.hpp"
@@ -129,6 +130,14 @@ bool are_table_files(const std::vector<std::string>& files) {
   return is_named_as_table(largest) || starts_like_json_object(read_leading_text(largest));
 }
 
+/// Returns true if `files` are in fastText's format. As for a table, the largest file decides.
+bool are_fasttext_files(const std::vector<std::string>& files) {
+  const std::string& largest = *std::ranges::max_element(files, {}, regular_file_size);
+  const std::string start = read_leading_text(largest);
+  return !has_svmlight_ending(largest) && !starts_like_svmlight(start) &&
+         starts_like_fasttext(start);
+}
+
 /// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
 /// that the user has stated, if any. Fails for the files of RCV1-v2.
 std::expected<DataSource, std::string> file_source(const std::string& path,
@@ -148,6 +157,7 @@ std::expected<DataSource, std::string> file_source(const std::string& path,
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =
       looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
+  if (!format && !is_row_file && are_fasttext_files(files)) format = InputFormat::kText;
 
   Kind kind = Kind::kSvmlight;
   if (is_row_file) {

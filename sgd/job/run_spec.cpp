@@ -182,7 +182,8 @@ bool is_valid(const RunConstants& constants) {
 }  // namespace
 
 std::expected<void, std::string> validate_settings(const RunSettings& settings,
-                                                   const SharedRecipe& recipe) {
+                                                   const SharedRecipe& recipe,
+                                                   bool may_be_multilabel) {
   const LossTraits& loss = traits(settings.loss);
   if (recipe && recipe->has_column(&ColumnTraits::needs_counts) && !loss.has_exposures) {
     return std::unexpected("an exposure column requires a loss for counts; use " +
@@ -196,8 +197,9 @@ std::expected<void, std::string> validate_settings(const RunSettings& settings,
   if (!settings.positive.empty() && !may_be_binary) {
     return std::unexpected(std::string(kPositiveRequirement));
   }
-  if (settings.threshold &&
-      !(may_be_binary && loss.has_probabilities() && is_valid_threshold(*settings.threshold))) {
+  const bool may_have_tags = may_be_multilabel || !recipe || recipe->has_tags;
+  if (settings.threshold && !((may_be_binary || may_have_tags) && loss.has_probabilities() &&
+                              is_valid_threshold(*settings.threshold))) {
     return std::unexpected(kThresholdRequirement);
   }
   return {};
@@ -249,10 +251,13 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   }
 
   // Some options need a certain loss or certain labels.
-  if (auto consistent = validate_settings(spec.settings, spec.recipe); !consistent) {
+  if (auto consistent = validate_settings(spec.settings, spec.recipe, labels.is_multilabel);
+      !consistent) {
     return consistent;
   }
-  if (spec.settings.threshold && !labels.is_binary()) return std::unexpected(kThresholdRequirement);
+  if (spec.settings.threshold && !labels.is_binary() && !labels.is_multilabel) {
+    return std::unexpected(kThresholdRequirement);
+  }
   return validate_class_weights(spec.settings.class_weight, labels, list_class_names(spec.recipe));
 }
 

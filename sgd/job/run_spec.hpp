@@ -269,9 +269,11 @@ struct RunSpec {
 [[nodiscard]] std::expected<void, std::string> validate_run_spec(const RunSpec& spec);
 
 /// Checks that `settings` do not conflict with each other or with `recipe`, which may be null. This
-/// is the part of validate_run_spec() that can run before any data is read.
+/// is the part of validate_run_spec() that can run before any data is read. `may_be_multilabel`
+/// says that rows may have several labels, even if `recipe` has no tags.
 [[nodiscard]] std::expected<void, std::string> validate_settings(const RunSettings& settings,
-                                                                 const SharedRecipe& recipe);
+                                                                 const SharedRecipe& recipe,
+                                                                 bool may_be_multilabel = false);
 
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);

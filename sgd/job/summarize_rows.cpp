@@ -149,7 +149,9 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
 /// Validates the labels of `rows`, and summarizes them as classes, as regression targets, or as
 /// both if `kind` leaves the task open.
 Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind, unsigned threads) {
-  const auto has_several = [](const RowBatch& batch) { return !batch.extra_labels.empty(); };
+  const auto has_several = [](const RowBatch& batch) {
+    return batch.is_multilabel || !batch.extra_labels.empty();
+  };
   LabelSummary labels{.may_be_classes = kind == LabelKind::kClasses || kind == LabelKind::kGuess};
   labels.is_multilabel = labels.may_be_classes && std::ranges::any_of(rows.batches(), has_several);
   labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;

@@ -50,7 +50,7 @@ std::expected<void, std::string> set_decision(const std::optional<std::string>& 
   if (threshold && !model.can_have_threshold()) {
     return std::unexpected(std::string(kThresholdRequirement));
   }
-  if (!model.is_binary()) return std::unexpected(std::string(kPositiveRequirement));
+  if (positive && !model.is_binary()) return std::unexpected(std::string(kPositiveRequirement));
 
   const std::vector<float> labels = model.ascending_labels();
   const std::vector<std::string>& names = model.recipe ? model.recipe->classes : model.class_names;

@@ -17,7 +17,7 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// Returns true if the predictions of `model` can be appended to its input as columns.
 [[nodiscard]] inline bool can_predict_table(const LinearModel& model) {
-  return model.input().format == InputFormat::kTable && !model.is_multilabel;
+  return model.input().format == InputFormat::kTable;
 }
 
 /// The settings of predict_source().

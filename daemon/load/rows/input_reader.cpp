@@ -34,6 +34,8 @@ sgd::SourceOptions InputReader::make_options(sgd::SharedRecipe recipe,
       .progress = options_.context.progress};
   source_options.fitting.holdout = options_.holdout();
   source_options.fitting.memory_bytes = budget_.initial_bytes() / options_.count_trainers();
+  const std::optional<SavedReading>& saved = options_.inputs.saved;
+  source_options.fitting.keeps_literal_classes = saved && saved->has_literal_classes();
 
   if (is_train()) source_options.fitted_recipe = options_.saved_recipe();
   if (is_train() && options_.learn.job.init) {

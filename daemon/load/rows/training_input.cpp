@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
@@ -10,7 +11,8 @@ namespace hogwild::daemon {
 DataResult<void> validate_before_reading(sgd::Source& source, const LoadOptions& options,
                                          TestInput& test) {
   const sgd::SharedRecipe& recipe = source.findings().recipe;
-  const auto valid = sgd::validate_settings(options.settings, recipe);
+  const auto valid =
+      sgd::validate_settings(options.settings, recipe, source.findings().may_gain_tags);
   if (!valid) return data_failure(kBadData, valid.error());
   return test.validate_header(recipe, source);
 }
@@ -24,8 +26,10 @@ void record_recipe(const sgd::SourceFindings& findings, const LoadOptions& optio
   description.recipe =
       findings.recipe ? findings.recipe : sgd::copy_without_ranges(options.given_recipe());
 
-  // Named classes decide the task, unless the recipe is still being fitted.
-  const bool has_classes = !sgd::list_class_names(description.recipe).empty() && !findings.fitter;
+  // Named classes and fastText's labels decide the task, unless the recipe is still being fitted.
+  const sgd::SharedRecipe& recipe = description.recipe;
+  const bool has_classes =
+      recipe && (!recipe->classes.empty() || recipe->is_fasttext) && !findings.fitter;
   description.guesses_task =
       options.learn.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
   description.loss = description.guesses_task ? std::nullopt : std::optional(options.settings.loss);

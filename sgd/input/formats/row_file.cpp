@@ -263,6 +263,7 @@ class RowFileSource final : public Source {
     const bool is_sparse = columns == 0;
     RowBatch batch{.name = path_,
                    .label = RowVector<double>(rows),
+                   .is_multilabel = header_.is_multilabel != 0,
                    .weight = RowVector<float>(header_.has_weights != 0 ? rows : 0),
                    .feature_count = columns,
                    .array_columns = columns,
@@ -314,7 +315,8 @@ Result<std::unique_ptr<Source>> open_row_file(const std::string& path, bool is_d
 // Prepares a row file of `batches`, which must outlive it. No row is copied yet: make_part() later
 // fetches each row through get_row_, which also appends the row's labels to `labels`.
 RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames& names)
-    : header_{.has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
+    : header_{.is_multilabel = std::ranges::any_of(batches, &RowBatch::is_multilabel),
+              .has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
               .has_groups = RowSelection(batches).has_groups(),
               .dense_columns = batches.front().array_columns} {
   // Number the rows across the batches: starts[i] is the number of the first row of batch i.

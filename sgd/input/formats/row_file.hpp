@@ -28,7 +28,8 @@ struct RowFileHeader {
   std::uint32_t version = kVersion;
   /// Nonzero if the file has checksums. Otherwise, all checksum fields are 0, which lets a program
   /// without the xxHash library write row files.
-  std::uint16_t has_checksums = 1;
+  std::uint8_t has_checksums = 1;
+  std::uint8_t is_multilabel = 0;  ///< See RowBatch::is_multilabel.
   std::uint8_t has_weights = 0;
   std::uint8_t has_groups = 0;
   /// When one node sends a run's encoded rows to another, this field identifies those rows. It is 0

@@ -33,7 +33,7 @@ namespace {
 /// Fails if a test set has a label that a model of two classes does not know. That nearly always
 /// means that the files spell a label differently.
 Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
-  if (recipe.classes.size() != 2 || stats.labels.empty()) return {};
+  if (recipe.has_tags || recipe.classes.size() != 2 || stats.labels.empty()) return {};
   const Occurrences& first = stats.labels.begin()->second;
   return first.error(
       fmt::format("found the label {}; expected {} or {}, the classes of the training data",
@@ -54,7 +54,7 @@ Result<std::unique_ptr<TableReader>> make_table_reader(TableInput& input,
   }
 
   const TableHints hints{options.fitting.format, options.fitting.csv, options.recipe.get(),
-                         options.fitting.label_column};
+                         options.fitting.label_column, options.fitting.keeps_literal_classes};
   if (read_file_prefix(input.name, kFrameFileMagic.size()) == kFrameFileMagic) {
     return make_frame_reader(input.name, hints);
   }
@@ -200,7 +200,7 @@ class TableSource final : public Source {
     const std::string reason = "no row has a label; expected ";
     if (recipe_->format == InputFormat::kText) {
       return {.file = name,
-              .reason = reason + "lines of LABEL<TAB>TEXT",
+              .reason = reason + "lines of LABEL<TAB>TEXT or of __label__NAME TEXT",
               .cause = DataError::Cause::kMissingLabel};
     }
     return empty_input_error(
@@ -350,6 +350,7 @@ class TableSource final : public Source {
   /// Starts to use the recipe of the fitter, which the rows have yet to confirm.
   void use_fitted_recipe() {
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
+    findings().may_gain_tags = fitter_->may_gain_tags();
     if (!options_.is_divided) return;
 
     // The nodes read their test rows with this recipe, and compare it before any of them reads on.

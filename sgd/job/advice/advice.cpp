@@ -192,7 +192,9 @@ std::string describe_model_size(const RunSpec& spec) {
 std::string suggest_smaller_model(const RunSpec& spec) {
   std::string text = "use --min-count to drop rare features";
   if (count_used_buckets(spec) > spec.layout().features() / 2) text += ", or a smaller --hash";
-  if (spec.layout().outputs() > kManyClasses) text += ", or fewer classes";
+  if (spec.layout().outputs() > kManyClasses) {
+    text += spec.constants.labels.is_multilabel ? ", or fewer tags" : ", or fewer classes";
+  }
   return text;
 }
 

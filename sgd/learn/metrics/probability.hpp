@@ -51,15 +51,16 @@ inline constexpr const char* kShiftedProbabilitiesWarning =
 }
 /// The error message for using --threshold with a model that does not support it.
 inline constexpr const char* kThresholdRequirement =
-    "--threshold requires a model with two classes that was trained with --loss logistic";
+    "--threshold requires a model with two classes or with tags that was trained with --loss "
+    "logistic";
 
 /// Converts the scores of a row into predicted labels.
 class DecisionRule {
  public:
   /// Creates the default rule, which predicts a label if its score exceeds 0.
   DecisionRule() = default;
-  /// Creates a rule that predicts the class `positive` (0 or 1) if its probability exceeds
-  /// `threshold`, which defaults to 0.5.
+  /// Creates a rule that predicts the class `positive` (0 or 1), or each label of a multilabel
+  /// model, if its probability exceeds `threshold`, which defaults to 0.5.
   explicit DecisionRule(std::optional<double> threshold, std::uint32_t positive = 1)
       : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0),
         positive_(positive) {}

@@ -59,6 +59,8 @@ struct RowBatch {
   /// The additional labels of rows that have more than one label, sorted by row. Empty unless the
   /// data is multilabel.
   RowVector<ExtraLabel> extra_labels{};
+  /// True if the source declares its rows multilabel, even if none of these has several labels.
+  bool is_multilabel = false;
   RowVector<float> weight{};        ///< sample weight per row; may be empty if all are 1
   std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
   /// The number of columns if the source is an array, and 0 otherwise.

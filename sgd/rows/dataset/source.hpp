@@ -66,6 +66,8 @@ struct SourceFindings {
   std::shared_ptr<const RecipeFitter> fitter{};
   /// True if the input is divided, and Source::review() may still correct `recipe`.
   bool is_recipe_provisional = false;
+  /// True if the sample of `recipe` has a form in which later rows may have several labels.
+  bool may_gain_tags = false;
 };
 
 /// Options for reading rows.

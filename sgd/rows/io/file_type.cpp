@@ -96,17 +96,13 @@ std::optional<std::string> describe_foreign_format(std::string_view text) {
     return "the file looks like JSON Lines; add --from jsonl";
   }
 
-  // The tab before each command keeps it on one line when the message is wrapped.
   const std::string_view line = take_line(text);
   if (line.starts_with("__label__")) {
-    // A line with several labels becomes one row for each label.
-    return "the file appears to be in fastText format; convert it, and read the result with "
-           "--from text:\t"
-           R"(awk '{t=$0;gsub(/__label__[^[:space:]]*/,"",t);for(i=1;i<=NF;i++))"
-           R"(if(sub(/^__label__/,"",$i))print($i"\t"t)}' OLD >NEW)";
+    return "the file appears to be in fastText format; add --from text";
   }
   if (is_libffm_line(line)) {
-    // The ids of libffm start at 0, and hashing may repeat an id within a row.
+    // The ids of libffm start at 0, and hashing may repeat an id within a row. The tab before the
+    // command keeps it on one line when the message is wrapped.
     return "the file appears to be in libffm format; convert it to svmlight text:\t"
            R"(awk '{split("",v);for(i=2;i<=NF;i++){split($i,p,":");v[p[2]+1]+=p[3]})"
            R"(s=$1;for(k in v)s=s" "k":"v[k];print(s)}' OLD >NEW)";

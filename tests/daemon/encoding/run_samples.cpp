@@ -395,12 +395,14 @@ ShardStatistics make_shard_statistics() {
                        .delimiter = ';',
                        .decimal_separator = ',',
                        .has_header = true,
+                       .is_fasttext = true,
                        .label_column = "y",
                        .label_position = 1,
                        .names = {"x"},
                        .columns = {make_column_profile()},
                        .has_optional_columns = true,
                        .label_unit = "m",
+                       .has_tags = true,
                        .rows = 2};
   profile.labels["yes"].count = 3;
   profile.hash_demand = {.sampled_rows = 1, .rows = 2, .memory_bytes = 3};

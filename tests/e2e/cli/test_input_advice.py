@@ -1,6 +1,5 @@
 """Input that cannot be used as it is gets advice. Each test follows that advice, and checks the model."""
 
-import json
 import math
 import random
 import re
@@ -31,18 +30,10 @@ def test_a_table_without_a_header_trains_with_the_advised_options(swarm):
     assert measure_accuracy(path, *advice[1].split(), *advice[2].split(), 1) == 1
 
 
-@pytest.mark.parametrize("options", [(), ("--from", "text")], ids=["default", "text"])
-def test_fasttext_lines_are_converted_to_one_row_for_each_label(swarm, options):
-    path = swarm.write("OLD", "__label__tea __label__milk milky chai\n__label__coffee dark roast\n" * 20)
-    message = refuse(path, *options)
-    assert "fastText" in message
-    assert "--from text" in message
-
-    converted, model = run_conversion(swarm, message), swarm.directory / "model"
-    assert "__label__" not in converted.read_text()
-    hogwild("train", converted, "--from", "text", "--model", model)
-    top = hogwild("predict", model, swarm.write("new.txt", "chai\n"), "--from", "text", "--top", 2).stdout
-    assert set(re.findall("tea|milk|coffee", top)) == {"tea", "milk"}
+def test_fasttext_lines_in_a_file_that_is_named_like_a_table_train_with_the_advised_option(swarm):
+    path = swarm.write("t.csv", "__label__tea __label__milk milky chai\n__label__coffee dark roast\n" * 20)
+    advice = re.search(r"fastText format; add (.*)", refuse(path))[1]
+    assert measure_accuracy(path, *advice.split()) == 1
 
 
 @pytest.mark.parametrize("field", [0, 1])
@@ -59,17 +50,6 @@ def test_scikit_learn_writes_valid_ids_with_the_advised_parameter(tmp_path):
     assert "zero_based=False" in refuse(path)
     datasets.dump_svmlight_file(X, y, path, zero_based=False)
     assert measure_accuracy(path) == 1
-
-
-def test_rows_that_are_repeated_for_each_tag_predict_their_tags(swarm):
-    def write(rows):
-        return swarm.write("t.jsonl", [json.dumps({"label": label, "text": text}) + "\n" for label, text in rows])
-
-    rows, model = [(["tea", "milk"], "milky chai"), (["coffee"], "dark roast")] * 20, swarm.directory / "model"
-    assert "repeat the row for each tag, and predict with --top" in refuse(write(rows))
-    hogwild("train", write((tag, text) for tags, text in rows for tag in tags), "--model", model)
-    top = hogwild("predict", model, swarm.write("new.csv", "text\nmilky chai\n"), "--top", 2).stdout
-    assert set(re.findall("tea|milk|coffee", top)) == {"tea", "milk"}
 
 
 def test_integer_codes_with_outliers_are_learned_as_categories(swarm):

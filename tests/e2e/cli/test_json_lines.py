@@ -197,7 +197,6 @@ def test_long_strings_are_decoded_as_python_decodes_them(model, is_ascii):
         ('{"vector": [1, 2, null, 4]}', "a missing or infinite number"),
         ('{"vector": [[1, 2], [3, 4]]}', "expected a list of 4 numbers"),
         ('{"vector": {"size": 4, "indices": [0], "values": [1.5]}}', "found an object"),
-        ('{"text": "a", "meta": {"topic": ["birds", "money"]}}', 'the label "meta.topic" is a list'),
         ('{"text": "a", "meta": {"topic": [{"name": "birds"}]}}', 'the label "meta.topic" is a list'),
     ],
 )

@@ -19,7 +19,7 @@ def train_on_classes(swarm, classes, repeats=10, code=0):
     return completed.stdout + completed.stderr
 
 
-@pytest.mark.parametrize("join", [",".join, "; ".join, "|".join, " ".join, str])
+@pytest.mark.parametrize("join", [",".join, "; ".join, "|".join, " ".join])
 def test_lists_of_tags_cause_a_warning(swarm, join):
     assert f"the 7 classes {WARNING} 3 tags" in train_on_classes(swarm, map(join, list_subsets(["art", "law", "tax"])))
 

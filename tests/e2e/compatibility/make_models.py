@@ -54,6 +54,7 @@ def make_row(rng, cities=CITIES):
     row["plan"] = {1: 999, 2: -9}.get(row["rooms"], round(size))
     row["chord"] = row["gene"] = CODES[int(row["id"][1:]) % len(CODES)]
     row["brand"] = f"{words[0]}™ {row['chord']}"
+    row["topics"] = [row["grade"], *(["large"] if row["rooms"] > 2 else [])]
     row["key"] = row["time"][:10].replace("-", "") if row["rooms"] > 1 else "99991231"
     if rng.random() < 0.3:
         row[rng.choice(["size", "time", "city", "vector"])] = None
@@ -90,6 +91,8 @@ def format_line(suffix, row, columns, label):
     """Returns a row as JSON, as text, or in svmlight's format, where the label `tags` gives it several labels."""
     if suffix == ".jsonl":
         return json.dumps({name: row[name] for name in columns} | {"shop": {"city": row["city"]}}, ensure_ascii=False)
+    if suffix == ".txt" and label == "topics":
+        return " ".join([*(f"__label__{topic}" for topic in row[label]), row["note"]])
     if suffix == ".txt":
         return f"{row[label]}\t{row['note']}" if label else row["note"] or "?"
 
@@ -118,6 +121,8 @@ JOBS = {
     "placeholder": ("csv", ["size", "depth"], "amount", ""),
     "codes": ("csv", ["chord", "gene", "brand"], "amount", "--columns gene=categorical,brand=text"),
     "levels": ("csv", ["size", "plan", "key", "city"], "amount", "--splines --cross plan@3:city"),
+    "topics": ("csv", ["size", "rooms", "note"], "topics", "--threshold 0.4"),
+    "fasttext": ("txt", [], "topics", ""),
     # These models have over a million pairs of a word and a class, so their files list only some.
     "classes": ("csv", ["code"], "shelf", "--columns code=text"),
     "masked": ("csv", ["code"], "shelf", "--columns code=text"),

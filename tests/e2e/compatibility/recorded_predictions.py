@@ -20,7 +20,7 @@ def predict(model, rows_file):
 
     predictions = []
     for line, scores in zip(lines, struct.iter_unpack(f"<{output_count}d", doubles), strict=True):
-        label, *pairs = line.split() or [""]
+        label, *pairs = line.split(" ")  # A row without tags starts with a space.
         predictions.append(
             {
                 "label": float(label) if loss in ("squared", "huber", "poisson") else label,

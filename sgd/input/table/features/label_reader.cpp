@@ -9,6 +9,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/input/table/values/label_list.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -49,24 +50,38 @@ LabelReader::LabelReader(const Recipe& recipe, const ClassIndex& classes,
 LabelReader::~LabelReader() = default;
 
 void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
-                       std::vector<std::uint32_t>& rows, RowVector<double>& labels) {
+                       std::vector<std::uint32_t>& rows, RowBatch& out) {
   rows.clear();
+  RowVector<double>& labels = out.label;
   const std::size_t first = labels.size();
 
   // Spreadsheets and editors leave blank records, which are not worth a report of a missing label.
   const bool skips_blank = options_.use != TableUse::kPredict && has_labels_;
   for (std::uint32_t row = 0; row < batch.row_count(); ++row) {
-    const std::optional<double> label = convert(row, input);
+    const std::optional<double> label =
+        recipe_.has_tags ? convert_tags(row, input, out) : convert(row, input);
     if (!label) {
       if (skips_blank && std::ranges::binary_search(batch.blank_rows, row)) continue;
       input.count(stats_.unlabeled, row);
       if (options_.skips_unlabeled) continue;
+      if (recipe_.has_tags && options_.use == TableUse::kPredict) {
+        unlabeled_rows_.push_back(labels.size());
+      }
     }
     rows.push_back(row);
     labels.push_back(label.value_or(kNoLabel));
   }
 
   if (recipe_.classes.empty()) measure_targets(std::span(labels).subspan(first), rows, input);
+}
+
+void LabelReader::finish(RowBatch& out) const {
+  out.is_multilabel = recipe_.has_tags;
+  if (unlabeled_rows_.empty()) return;
+
+  // The metrics would take a missing label for a row without tags.
+  out.weight.resize(out.label.size(), 1.0F);
+  for (const std::size_t row : unlabeled_rows_) out.weight[row] = 0.0F;
 }
 
 inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& input) {
@@ -84,15 +99,87 @@ inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& 
   if (needs_only_number) {
     if (const auto number = parse_number(text, input.decimal_separator())) return number;
   }
+  return convert_text(text, row, input);
+}
 
+/// Returns the first tag of `row`, kNoLabel if it has no tags, or nullopt if its label is missing.
+/// Appends the other tags to `out`, whose next row is this one.
+std::optional<double> LabelReader::convert_tags(std::size_t row, ColumnInput& input,
+                                                RowBatch& out) {
+  const std::string_view text = input.texts()[row];
+  if (text.empty()) return std::nullopt;
+  const auto names = split_list(text, row, input);
+  if (!names) return convert_text(text, row, input);
+  if (names->empty()) return kNoLabel;
+
+  tags_.clear();
+  for (const std::string& name : *names) {
+    const std::optional<double> tag = convert_text(name, row, input);
+    if (tag && !std::isnan(*tag)) tags_.push_back(*tag);
+  }
+  if (tags_.empty()) return kNoLabel;
+
+  // Two spellings of a tag have the same number, and so do all unknown tags.
+  std::ranges::sort(tags_);
+  const auto repeats =
+      std::ranges::unique(tags_, {}, [](double tag) { return static_cast<float>(tag); });
+  tags_.erase(repeats.begin(), repeats.end());
+  for (const double tag : std::span(tags_).subspan(1)) {
+    out.extra_labels.push_back({.row = out.label.size(), .label = static_cast<float>(tag)});
+  }
+  return tags_.front();
+}
+
+/// Returns the number of the label or tag `text` in `row`, or nullopt if it means a missing label.
+inline std::optional<double> LabelReader::convert_text(std::string_view text, std::size_t row,
+                                                       ColumnInput& input) {
   // Class labels repeat, so the meaning of each distinct text is cached.
-  const auto cached = cache_->labels.find(text);
-  const bool is_cached = cached != cache_->labels.end();
-  const KnownLabel known = is_cached ? cached->second : look_up(text, row, input);
-  if (!is_cached && cache_->labels.size() < Cache::kMaxSize) cache_->labels.emplace(text, known);
+  KnownLabel known;
+  if (const auto cached = cache_->labels.find(text); cached != cache_->labels.end()) {
+    known = cached->second;
+  } else {
+    known = recipe_.has_tags ? look_up(text, row, input) : look_up_field(text, row, input);
+    if (cache_->labels.size() < Cache::kMaxSize) cache_->labels.emplace(text, known);
+  }
 
   if (known.occurrences != nullptr) input.count(*known.occurrences, row);
   return known.label;
+}
+
+/// Returns the labels in the field `text` of `row`, or nullopt if it is not a list. Reports a
+/// nested list to `input`.
+std::optional<std::vector<std::string>> LabelReader::split_list(std::string_view text,
+                                                                std::size_t row,
+                                                                ColumnInput& input) {
+  auto labels = split_label_list(text, input.decimal_separator());
+  stats_.has_label_lists |= labels.has_value();
+  if (!labels && std::ranges::binary_search(input.values().list_rows, row)) {
+    input.fail(row, fmt::format(R"(the label "{}" is a list of lists or objects; expected a list )"
+                                "of strings or numbers",
+                                recipe_.label_column));
+  }
+  return labels;
+}
+
+/// Works like look_up(), but for a field that may be a list. REQUIRES: the recipe has no tags.
+LabelReader::KnownLabel LabelReader::look_up_field(std::string_view text, std::size_t row,
+                                                   ColumnInput& input) {
+  // A model may have a class whose name looks like a list.
+  const auto labels = split_list(text, row, input);
+  if (!labels || classes_.find(text)) return look_up(text, row, input);
+  if (labels->empty()) return {};
+  if (labels->size() == 1) return look_up(labels->front(), row, input);
+
+  if (options_.use == TableUse::kFit && recipe_.classes.empty()) {
+    return {.label = kNoLabel, .occurrences = &find_counter(text)};
+  }
+  if (options_.use != TableUse::kFit && (is_training(options_.use) || recipe_.classes.empty())) {
+    input.fail(row, fmt::format("found the labels {}; expected one, as in the rows on which the "
+                                "model or recipe was fitted. For tags, train a new model",
+                                quote_value(text)));
+    return {};
+  }
+  return look_up(text, row, input);
 }
 
 std::optional<double> LabelReader::parse_number(std::string_view text, char separator) const {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "sgd/input/table/recipe/recipe.hpp"
-#include "sgd/rows/dataset/row_vector.hpp"
+#include "sgd/rows/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,6 +35,13 @@ struct ConversionOptions {
 };
 
 /// Converts the label column of one chunk, and decides which records become rows.
+///
+///   field        with Recipe::has_tags   without
+///   a, ["a"]     the tag a               the label a
+///   ["a", "b"]   both tags               an unknown class, from which the fitter detects tags
+///   []           a row without tags      a missing label
+///   (empty)      a missing label         a missing label
+///
 /// Thread safety: not thread-safe.
 class LabelReader {
  public:
@@ -45,10 +52,12 @@ class LabelReader {
   ~LabelReader();
 
   /// Reads the labels of `batch` from `input`, and reports errors to `input`. Sets `rows` to the
-  /// indices of the records that become rows. Appends each row's label to `labels`, using kNoLabel
-  /// for an unlabeled row.
+  /// indices of the records that become rows. Appends each row's labels to `out`, using kNoLabel
+  /// for a row without any.
   void read(const RecordBatch& batch, ColumnInput& input, std::vector<std::uint32_t>& rows,
-            RowVector<double>& labels);
+            RowBatch& out);
+  /// Completes `out` after the last batch, when it has the sample weights of all rows.
+  void finish(RowBatch& out) const;
 
  private:
   struct KnownLabel;
@@ -60,6 +69,15 @@ class LabelReader {
   }
   /// Returns the label of `row`, or nullopt if it has none.
   [[nodiscard]] std::optional<double> convert(std::size_t row, ColumnInput& input);
+  [[nodiscard]] std::optional<double> convert_tags(std::size_t row, ColumnInput& input,
+                                                   RowBatch& out);
+  [[nodiscard]] std::optional<double> convert_text(std::string_view text, std::size_t row,
+                                                   ColumnInput& input);
+  [[nodiscard]] std::optional<std::vector<std::string>> split_list(std::string_view text,
+                                                                   std::size_t row,
+                                                                   ColumnInput& input);
+  [[nodiscard]] KnownLabel look_up_field(std::string_view text, std::size_t row,
+                                         ColumnInput& input);
   [[nodiscard]] KnownLabel look_up(std::string_view text, std::size_t row, ColumnInput& input);
   [[nodiscard]] Occurrences& find_counter(std::string_view text);
   [[nodiscard]] double read_numeric_label(std::string_view text, std::size_t row,
@@ -74,6 +92,9 @@ class LabelReader {
   bool has_labels_;
   TableStats& stats_;
   std::unique_ptr<Cache> cache_;
+  std::vector<double> tags_;  ///< The tags of the current row.
+  /// The rows to predict whose tags are unknown, as opposed to none.
+  std::vector<std::size_t> unlabeled_rows_;
 };
 
 }  // namespace hogwild::sgd

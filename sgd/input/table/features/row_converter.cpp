@@ -8,7 +8,6 @@
 #include <map>
 #include <utility>
 
-#include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/input/table/features/kept_values.hpp"
 #include "sgd/input/table/features/key_checks.hpp"
@@ -41,19 +40,6 @@ TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& opt
   };
   if (options.is_sample || std::ranges::none_of(recipe.columns, has_words)) return {};
   return {recipe.document_frequency, recipe.document_count, recipe.hash_bits};
-}
-
-/// Returns the label in a list as pandas prints it to CSV: spam for ['spam'], 3 for [3], and an
-/// empty text for []. Returns any other `text` as it is.
-std::string_view unwrap_printed_label(std::string_view text) {
-  if (!text.starts_with('[') || !text.ends_with(']')) return text;
-  const std::string_view element = text.substr(1, text.size() - 2);
-  if (element.empty() || parse_number<double>(element)) return element;
-
-  const char quote = element.front();
-  const bool is_one_string =
-      (quote == '\'' || quote == '"') && element.find(quote, 1) == element.size() - 1;
-  return is_one_string ? trim(element.substr(1, element.size() - 2)) : text;
 }
 
 /// The vote of each date column, by its index in Recipe::columns.
@@ -97,6 +83,7 @@ class RowConverter::Conversion {
       return std::unexpected(done.error());
     }
 
+    labels.finish(out_.rows);
     out_.stats.rows = out_.rows.label.size();
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
@@ -300,51 +287,31 @@ class RowConverter::Conversion {
     }
   }
 
-  /// Replaces each list among `values` by a string, in which blanks separate its values. If
-  /// `needs_single_value`, lists with several or with nested values stay as they are.
-  void join_lists(ValueArray& values, bool needs_single_value) {
+  /// Replaces each list among `values` by a string, in which blanks separate its values.
+  void join_lists(ValueArray& values) {
     for (const std::uint32_t row : std::exchange(values.list_rows, {})) {
       std::string& text = joined_lists_.emplace_back();
       values.append_text(row, file_.decimal_separator, text);
 
       const JsonList list = read_json_list(text, file_.decimal_separator);
-      if (needs_single_value && (list.values.size() > 1 || list.is_nested)) {
-        values.list_rows.push_back(row);
-      } else {
-        text = fmt::to_string(fmt::join(list.values, " "));
-      }
+      text = fmt::to_string(fmt::join(list.values, " "));
       values.strings[row] = trim(text);
     }
     if (values.has_lists()) values.type = ValueArray::Type::kStrings;
-  }
-
-  /// Replaces the label ["spam"] by spam, and [] by a missing label, unless the model has a class
-  /// of that very name.
-  void unwrap_labels(ValueArray& labels) {
-    if (labels.type == ValueArray::Type::kStrings && !file_.is_json && !file_.is_binary) {
-      for (std::string_view& label : labels.strings) {
-        if (!label.starts_with('[') || converter_.classes_.find_exactly(label)) continue;
-        label = unwrap_printed_label(label);
-      }
-    }
-    join_lists(labels, /*needs_single_value=*/true);
   }
 
   /// Appends the labels of the batch to `out_`, and sets `rows_` to the records that give a row.
   void convert_labels(LabelReader& labels) {
     const std::size_t first_row = out_.rows.label.size();
     position_ = 0;
-    unwrap_labels(batch_.columns[0]);
     input_.select(0, batch_.columns[0], /*sample_weights=*/{});
-    for (const auto* nested : {&batch_.columns[0].list_rows, &batch_.columns[0].object_rows}) {
-      if (nested->empty()) continue;
-      input_.fail(nested->front(),
-                  fmt::format(R"(the label "{}" is a list of several values, or an object; )"
-                              "expected one class or number. To train on several tags, repeat the "
-                              "row for each tag, and predict with --top",
+    if (const auto& objects = batch_.columns[0].object_rows; !objects.empty()) {
+      input_.fail(objects.front(),
+                  fmt::format(R"(the label "{}" is an object; expected a class, a number or a )"
+                              "list of tags",
                               recipe_.label_column));
     }
-    labels.read(batch_, input_, rows_, out_.rows.label);
+    labels.read(batch_, input_, rows_, out_.rows);
 
     // Record the lines that start no row, so that messages can name the line of any row.
     for (std::size_t i = 0; i < rows_.size(); ++i) {
@@ -385,7 +352,7 @@ class RowConverter::Conversion {
     if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
     const std::size_t index = columns_[position_ - 1];
     const auto* const text = std::get_if<TextColumn>(&recipe_.columns[index].reading);
-    if (text != nullptr && text->reads_lists) join_lists(values, /*needs_single_value=*/false);
+    if (text != nullptr && text->reads_lists) join_lists(values);
     input_.select(index, values, select_sample_weights(values));
     reject_nested_values(values, recipe_.columns[index]);
     if (texts_ && text != nullptr) {

@@ -147,7 +147,7 @@ std::optional<std::string> describe_separated_tags(std::span<const std::string> 
 
   return fmt::format(
       "the {} classes look like lists of {} tags, such as {}, but each list counts as one class. "
-      "To predict several labels per row, repeat the row for each tag, and predict with --top",
+      R"(To predict several labels per row, write them as JSON lists, such as ["a", "b"])",
       classes.size(), roles.size(), quote_value(lists.front()));
 }
 
@@ -328,11 +328,17 @@ std::optional<std::string> describe_tag_lists(std::span<const std::string> class
 
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
                      bool has_counts, std::vector<std::string>& notes) {
-  if (auto note = describe_tag_lists(recipe.classes)) notes.push_back(std::move(*note));
+  if (!recipe.has_tags) {
+    if (auto note = describe_tag_lists(recipe.classes)) notes.push_back(std::move(*note));
+  }
 
   if (!recipe.classes.empty()) {
     add_class_spelling_notes(recipe.classes, notes);
     add_missing_label_notes(recipe, stats, notes);
+  }
+
+  // A list or fastText's prefix shows that a value is meant as a label.
+  if (!recipe.classes.empty() && !recipe.has_tags && !recipe.is_fasttext) {
     add_numeric_class_note(recipe, stats, notes);
     if (recipe.format == InputFormat::kText) add_title_notes(stats, notes);
   }

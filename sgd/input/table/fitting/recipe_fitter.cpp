@@ -142,12 +142,15 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
 
     // Use stats_ to decide what the labels mean, which sets recipe_.classes or
     // profile_.is_regression. The conversion skips records without a valid label, so if "NA" has
-    // become a class, or the labels must now be numbers, stats_ has counted the wrong records.
+    // become a class, an empty list a row without tags, or the labels must now be numbers, stats_
+    // has counted the wrong records.
     const bool was_regression = profile_.is_regression;
+    const bool had_tags = recipe_.has_tags;
     const auto has_new_labels = update_labels(sample.is_complete);
     if (!has_new_labels) return std::unexpected(has_new_labels.error());
+    const bool may_gain_rows = recipe_.has_tags != had_tags && stats_.unlabeled.count > 0;
     const bool are_stats_outdated =
-        *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) ||
+        *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) || may_gain_rows ||
                             profile_.is_regression != was_regression);
     const bool must_repeat = *has_new_kinds || (attempt == 1 && are_stats_outdated);
     if (!must_repeat) break;
@@ -200,9 +203,11 @@ Result<void> RecipeFitter::decide_columns() {
              .delimiter = profile_.delimiter,
              .decimal_separator = profile_.decimal_separator,
              .has_header = profile_.has_header,
+             .is_fasttext = profile_.is_fasttext,
              .label_column = profile_.label_column,
              .label_position = profile_.label_position,
-             .label_unit = profile_.is_regression ? profile_.label_unit : ""};
+             .label_unit = profile_.is_regression ? profile_.label_unit : "",
+             .has_tags = profile_.has_tags};
 
   // Plain text is a single column without a name.
   if (options_.format == InputFormat::kText) {

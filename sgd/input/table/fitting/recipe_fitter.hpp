@@ -33,7 +33,7 @@
 //                       most 10,000 rows, and fewer in a wide table. Both readings keep the signal
 //   record boundaries   found from the nearest quotes, not from the head (record_boundary.hpp)
 //   keys of JSON        corrected
-//   classes, task       corrected, from the counts of all labels
+//   classes, tags, task corrected, from the counts of all labels
 //   placeholders        corrected, from the extreme values of all rows
 //   scales              corrected, if they are far too small. The learner rescales smaller errors
 //   term matrix         corrected in both directions
@@ -119,6 +119,9 @@ class RecipeFitter {
                                                    unsigned threads) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+  /// Returns true if the labels so far are lists or in fastText's format, so that a row with
+  /// several labels would be no surprise.
+  [[nodiscard]] bool may_gain_tags() const { return stats_.has_label_lists || recipe_.is_fasttext; }
   /// Returns the conversion options to use for the rows whose statistics are passed to confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
   /// Returns a user-facing summary that lists the columns by kind.
@@ -144,6 +147,7 @@ class RecipeFitter {
   [[nodiscard]] std::optional<std::string> describe_lowered_hash_bits() const;
   [[nodiscard]] Result<bool> update_scales(bool is_forced);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
+  [[nodiscard]] Result<bool> detect_tags();
   [[nodiscard]] Result<std::vector<std::string>> list_class_labels(
       const std::vector<std::string>& missing) const;
   [[nodiscard]] bool are_numeric_classes(std::span<const std::string> names) const;

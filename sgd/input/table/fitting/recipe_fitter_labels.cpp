@@ -1,10 +1,11 @@
-// Decides what the labels of a table are: class names, numeric classes or numbers to predict.
-// Without --labels, the decision is stored as follows:
+// Decides what the labels of a table are: class names, numeric classes, tags or numbers to
+// predict. Without --labels, the decision is stored as follows:
 //
 //   labels                  meaning              stored as
 //   no, yes                 class names          recipe_.classes = {"no", "yes"}
 //   0, 1, NA                numeric classes      no names; NA means that a row has no label
 //   many different prices   numbers to predict   no names, and profile_.is_regression
+//   ["a", "b"], ["b"], []   tags                 recipe_.classes = {"a", "b"}, and has_tags
 //
 // RecipeFitter decides from a sample first, and decides again when it has counted the labels of all
 // rows. For example, a late row with the label "maybe" turns the classes {"no", "yes"} into
@@ -16,11 +17,13 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <ranges>
 #include <set>
 #include <utility>
 
 #include "sgd/input/table/features/table_notes.hpp"
 #include "sgd/input/table/fitting/recipe_fitter.hpp"
+#include "sgd/input/table/values/label_list.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/dataset/spelling.hpp"
 
@@ -68,12 +71,69 @@ std::vector<std::string> keep_first_spellings(std::vector<std::string> names,
   return first_spellings;
 }
 
+/// Returns true for a range such as (10,20] or [10,20). R's cut() writes its first or last class
+/// as [0,10], which only these other classes distinguish from a list of two tags.
+bool is_half_open_interval(std::string_view label) {
+  const bool has_mixed_brackets = (label.starts_with('(') && label.ends_with(']')) ||
+                                  (label.starts_with('[') && label.ends_with(')'));
+  return has_mixed_brackets && label.contains(',');
+}
+
+/// Returns the counts of the single tags in `labels`, some of which are lists.
+LabelOccurrences count_single_tags(const LabelOccurrences& labels, char decimal_separator) {
+  // A tag keeps its first spelling, so visit the labels in the order of their first rows.
+  std::vector<const LabelOccurrences::value_type*> ordered;
+  for (const auto& label : labels) ordered.push_back(&label);
+  std::ranges::sort(ordered, {}, [](const auto* label) { return label->second.rank; });
+
+  LabelOccurrences tags;
+  for (const auto* label : ordered) {
+    const auto& [text, occurrences] = *label;
+    for (const auto& tag : split_label_list(text, decimal_separator).value_or(std::vector{text})) {
+      const auto [entry, is_new] = tags.try_emplace(tag, occurrences);
+      if (is_new) {
+        entry->second.rank = tags.size() - 1;
+      } else {
+        entry->second.merge(occurrences);
+      }
+    }
+  }
+  return tags;
+}
+
 }  // namespace
+
+/// Makes the labels tags if stats_ has a row with several, and returns true if it has done so.
+/// Until then, the conversion counts each such list as one label. Fails if the user has chosen a
+/// loss for numbers.
+Result<bool> RecipeFitter::detect_tags() {
+  if (recipe_.has_tags) return false;
+  const auto names = std::views::keys(stats_.labels);
+  const auto list = std::ranges::find_if(names, has_several_labels);
+  if (list == names.end()) return false;
+
+  if (is_regression(options_.label_kind)) {
+    return list.base()->second.error(
+        fmt::format("found the labels {}; expected one number. For tags, use --loss logistic",
+                    quote_value(*list)));
+  }
+  if (options_.keeps_literal_classes || std::ranges::any_of(names, is_half_open_interval)) {
+    return false;
+  }
+
+  recipe_.has_tags = profile_.has_tags = true;
+  profile_.is_regression = false;
+  recipe_.label_unit.clear();
+  stats_.labels = count_single_tags(stats_.labels, recipe_.decimal_separator);
+  return true;
+}
 
 /// Returns true if the labels look like regression targets. This only decides whether labels such
 /// as "$5" are parsed as numbers. guess_task() later decides the task from the converted rows, as
 /// in every format.
 bool RecipeFitter::has_numbers_to_predict() const {
+  if (recipe_.has_tags || recipe_.is_fasttext) return false;
+
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
   std::size_t other_labels = 0;
@@ -159,10 +219,12 @@ bool RecipeFitter::are_numeric_classes(std::span<const std::string> names) const
   return has_number;
 }
 
-/// Decides from stats_ whether the labels are regression targets, numeric classes or class names,
-/// and updates the recipe. `is_complete` says that stats_ covers all rows. Returns true if the
-/// meaning of any label has changed.
+/// Decides from stats_ whether the labels are regression targets, numeric classes, class names or
+/// tags, and updates the recipe. `is_complete` says that stats_ covers all rows. Returns true if
+/// the meaning of any label has changed.
 Result<bool> RecipeFitter::update_labels(bool is_complete) {
+  const Result<bool> has_found_tags = detect_tags();
+  if (!has_found_tags) return has_found_tags;
   if (profile_.is_regression) return false;
   if (options_.label_kind == LabelKind::kGuess && has_numbers_to_predict()) {
     profile_.is_regression = true;
@@ -192,8 +254,8 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
     return std::ranges::binary_search(missing, label.first) !=
            std::ranges::binary_search(recipe_.missing_labels, label.first);
   };
-  const bool has_changed =
-      recipe_.classes != names || std::ranges::any_of(stats_.labels, changes_meaning);
+  const bool has_changed = *has_found_tags || recipe_.classes != names ||
+                           std::ranges::any_of(stats_.labels, changes_meaning);
   recipe_.classes = std::move(names);
   recipe_.missing_labels = std::move(missing);
   return has_changed;
@@ -203,6 +265,14 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
 /// column or a wrong loss. `is_complete` says that they come from all rows.
 Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
                                                 bool are_numbers, bool is_complete) const {
+  if (recipe_.has_tags) {
+    // Unlike classes, tags may outnumber the rows.
+    if (names.size() <= kMaxOutputs) return {};
+    return file_error(name_, fmt::format("the rows have more than {} different tags, which is the "
+                                         "limit of a model; remove the rarest tags",
+                                         kMaxOutputs));
+  }
+
   const bool infers_classes = options_.needs_labels && !options_.has_listed_labels;
   if (infers_classes && options_.label_kind == LabelKind::kClasses) {
     const auto valid = reject_rates(list_label_values(names, recipe_.decimal_separator));

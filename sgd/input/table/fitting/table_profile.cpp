@@ -435,7 +435,11 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
                                    const std::string& name, unsigned threads) {
   TableProfile profile{.options_hash = hash_options(options),
                        .is_regression = is_regression(options.label_kind)};
-  if (options.format == InputFormat::kText) return profile;
+  if (options.format == InputFormat::kText) {
+    profile.is_fasttext = std::ranges::any_of(
+        sample.chunks, [](const TableChunk& chunk) { return chunk.file->is_fasttext; });
+    return profile;
+  }
 
   const TableFile& whole_file = *sample.chunks.front().file;
   const Result<TableFile> used_part = drop_unnamed_fields(whole_file, options, profile.notes);
@@ -517,10 +521,15 @@ std::expected<TableProfile, std::string> merge_profiles(
     // Labels without a unit are compatible with any unit.
     if (all.label_unit.empty()) all.label_unit = part->label_unit;
     all.is_regression |= part->is_regression;
+    all.has_tags |= part->has_tags;
+    all.is_fasttext |= part->is_fasttext;
     merge_labels(part->labels, all.labels);
     all.rows += part->rows;
     all.hash_demand.merge(part->hash_demand);
   }
+
+  // A shard whose rows have one numeric tag each may have taken the tags for targets.
+  if (all.has_tags) all.is_regression = false;
   if (!all.is_regression) return all;
 
   // Regression targets must have one unit, and are not counted as classes.
@@ -537,7 +546,8 @@ std::expected<TableProfile, std::string> merge_profiles(
 
 void code(Codec& codec, TableProfile& profile) {
   codec.fixed(profile.options_hash, profile.delimiter, profile.decimal_separator);
-  codec.flags(profile.has_header, profile.is_regression, profile.has_optional_columns);
+  codec.flags(profile.has_header, profile.is_regression, profile.has_optional_columns,
+              profile.has_tags, profile.is_fasttext);
   code(codec, profile.hash_demand);
   codec.array(profile.label_column, Codec::kAnySize);
   codec.array(profile.label_unit, Codec::kAnySize);

@@ -23,6 +23,7 @@ struct TableProfile {
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;
+  bool is_fasttext = false;  ///< True if any file is in fastText's format.
   std::string label_column{};
   std::uint64_t label_position = 0;
 
@@ -38,6 +39,8 @@ struct TableProfile {
   std::string label_unit{};
   /// True if the labels are regression targets. `labels` is then empty.
   bool is_regression = false;
+  bool has_tags =
+      false;  ///< True if some row has several labels. `labels` then counts single tags.
   LabelOccurrences labels{};
   std::uint64_t rows = 0;  ///< The number of rows counted in `labels`.
   HashDemand hash_demand{};

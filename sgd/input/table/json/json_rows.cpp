@@ -413,7 +413,6 @@ JsonList read_json_list(std::string_view json, char decimal_separator) {
   while (!json.empty()) {
     const std::string_view token = json.substr(0, measure_json_token(json));
     json.remove_prefix(token.size());
-    list.is_nested |= token == "[" || token == "{";
     const bool is_key = json.starts_with(':');
     if (is_key || std::string_view("[]{},:").contains(token.front())) continue;
 

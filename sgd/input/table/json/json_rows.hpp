@@ -103,7 +103,6 @@ struct JsonList {
   /// All strings, numbers and booleans in the list, at any depth. Object keys are not included. A
   /// null is stored as an empty string.
   std::vector<std::string> values{};
-  bool is_nested = false;  ///< True if the list holds a list or an object.
 };
 
 /// Parses a list in compact JSON, such as the text of a JsonField. Numbers are rewritten to use

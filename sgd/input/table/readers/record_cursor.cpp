@@ -52,12 +52,13 @@ bool RecordCursor::next() {
   return status_ && (file_.format == InputFormat::kTable ? next_csv_record() : next_line());
 }
 
-/// Advances to the next line of plain text, which is `LABEL<TAB>TEXT` or only `TEXT`.
+/// Advances to the next line of plain text, which is `LABEL<TAB>TEXT`, only `TEXT`, or in
+/// fastText's format.
 bool RecordCursor::next_line() {
   while (!rest_.empty()) {
     record_ = take_line(rest_);
     ++line_;
-    line_fields_ = split_labeled_line(record_);
+    line_fields_ = file_.is_fasttext ? fasttext_.split(record_) : split_labeled_line(record_);
     fields_ = line_fields_;
     // Concatenated files repeat their header.
     if (!std::ranges::equal(line_fields_, file_.header)) return true;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "sgd/input/table/readers/table_file.hpp"
+#include "sgd/input/table/values/fasttext_lines.hpp"
 
 namespace hogwild::sgd {
 
@@ -51,6 +52,7 @@ class RecordCursor {
   std::string_view rest_;  ///< Text only: the unread lines.
   std::uint64_t line_;
   CsvReader reader_;
+  FastTextSplitter fasttext_;
   std::array<std::string_view, 2> line_fields_{};
   std::span<const std::string_view> fields_;
   std::string_view record_;

@@ -13,6 +13,7 @@
 #include "sgd/input/table/readers/decimal_separator.hpp"
 #include "sgd/input/table/readers/table_header.hpp"
 #include "sgd/input/table/values/arrow_batch.hpp"
+#include "sgd/input/table/values/fasttext_lines.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -159,11 +160,38 @@ Result<void> name_file_columns(std::string_view table, CsvReader& reader, const 
   return {};
 }
 
+/// Returns true if the plain text that starts with `head` is to be read in fastText's format.
+bool is_fasttext_file(std::string_view head, const TableHints& hints) {
+  if (hints.keeps_literal_classes) return false;
+  if (hints.recipe == nullptr) return starts_like_fasttext(head);
+
+  // A model may have been trained on `__label__a<TAB>TEXT`, with the prefix as part of the class.
+  const std::vector<std::string>& classes = hints.recipe->classes;
+  const auto has_prefix = [](const std::string& name) { return name.starts_with(kFastTextPrefix); };
+  if (!hints.recipe->is_fasttext && std::ranges::any_of(classes, has_prefix)) return false;
+  if (starts_like_fasttext(head)) return true;
+  if (!hints.recipe->is_fasttext) return false;
+
+  // Lines without labels have the format of the training data, in which a tab is only a blank.
+  const auto is_labeled = [&](std::string_view line) {
+    const std::string_view label = split_labeled_line(line).front();
+    return classes.empty() ? parse_formatted_number(label).has_value()
+                           : std::ranges::binary_search(classes, label);
+  };
+  while (!head.empty()) {
+    if (is_labeled(take_line(head))) return false;
+  }
+  return true;
+}
+
 /// Describes `file` as plain text that starts with `head`.
 void describe_text(std::string_view head, const TableHints& hints, TableFile& file) {
   file.dialect = {'\t', Quoting::kNone};
   file.names.resize(2);  // The label and the text.
-  file.has_labeled_lines = head.contains('\t');
+  file.is_fasttext = is_fasttext_file(head, hints);
+  file.has_labeled_lines = file.is_fasttext || head.contains('\t');
+  if (file.is_fasttext) return;
+
   const std::optional<std::size_t> offset = find_text_header(head, hints);
   if (!offset) return;
 

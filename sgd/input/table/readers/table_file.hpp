@@ -42,6 +42,7 @@ struct TableFile {
   /// The subset of `names` that refers to fields of nested objects, such as a.b.
   std::set<std::string> nested_names{};
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
+  bool is_fasttext = false;          ///< Text only: true if the lines are in fastText's format.
   std::vector<std::string> notes{};  ///< Guesses to report to the user.
   /// Values of the partition columns, which come from the file's path and are last in `names`.
   std::vector<std::string> partition_values{};
@@ -63,8 +64,9 @@ struct TableFile {
 struct TableHints {
   InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
-  const Recipe* recipe = nullptr;  ///< The recipe, or null while it is being fitted.
-  std::string label_column{};      ///< The label column that the user has named, if any.
+  const Recipe* recipe = nullptr;      ///< The recipe, or null while it is being fitted.
+  std::string label_column{};          ///< The label column that the user has named, if any.
+  bool keeps_literal_classes = false;  ///< See RecipeOptions.
 };
 
 /// Detects the syntax and the column names of the file `name` from `head`, its first lines.

@@ -100,7 +100,7 @@ class SyntaxSharer {
       return std::tie(file.dialect.delimiter, file.dialect.quoting,
                       file.dialect.is_quoting_uncertain, file.dialect.is_also_valid_unquoted,
                       file.dialect.width, file.decimal_separator, file.has_header, file.header,
-                      file.names, file.has_labeled_lines, file.partition_values);
+                      file.names, file.has_labeled_lines, file.is_fasttext, file.partition_values);
     };
     return syntax(a) == syntax(b);
   }

@@ -94,6 +94,8 @@ void archive_recipe_fields(Archive& archive, Recipe& recipe) {
     archive.field("folds_spellings", recipe.folds_spellings);
   }
   if (archive.is_reading() || recipe.keeps_codes) archive.field("keeps_codes", recipe.keeps_codes);
+  if (archive.is_reading() || recipe.is_fasttext) archive.field("is_fasttext", recipe.is_fasttext);
+  if (archive.is_reading() || recipe.has_tags) archive.field("has_tags", recipe.has_tags);
   archive_classes(archive, "classes", recipe.classes);
   archive_classes(archive, "missing_labels", recipe.missing_labels);
   archive_table(archive, recipe);

@@ -83,6 +83,9 @@ struct RecipeOptions {
   /// True if the shard resumes a run from before model version 12. That run identifies the shard by
   /// its own recipe, so the columns must be profiled by the rules of that time.
   bool resumes_earlier_shard = false;
+  /// True if a stored run has classes such as ["a","b"] or __label__a, from before these forms had
+  /// a meaning. They stay the names of classes, so that the run can resume.
+  bool keeps_literal_classes = false;
   std::vector<std::string> late_keys{};  ///< JSON Lines keys that an earlier sample missed.
   /// True if the user has not given `hash_bits`, so that it may be raised to suit the data.
   bool may_raise_hash_bits = false;
@@ -125,12 +128,16 @@ struct Recipe {
   bool has_header = true;  ///< If false, the columns are named 1, 2, ….
   /// The quoting style, if the user specified one. It overrides automatic detection.
   std::optional<Quoting> quoting{};
+  bool is_fasttext = false;  ///< True if the lines of text were in fastText's format.
 
   std::string label_column{};  ///< The name of a table's label column, if it had one.
   /// The position of the label column, given as the number of `columns` that preceded it.
   std::size_t label_position = 0;
   /// An optional unit suffix that is allowed on regression targets.
   std::string label_unit{};
+  /// True if a row has a set of labels, its *tags*, which gives a multi-label model. The classes
+  /// are then the single tags.
+  bool has_tags = false;
   /// The class names. Element i is the name of label i + 1. Empty if the labels are numeric.
   std::vector<std::string> classes{};
   /// A sorted list of strings, such as "NA", that are treated as a missing label. They are the

@@ -148,6 +148,7 @@ void TableStats::merge(TableStats later) {
   joined.merge(later.joined);
   unlabeled.merge(later.unlabeled);
   merge_labels(later.labels, labels);
+  has_label_lists |= later.has_label_lists;
   if (later.targets.largest_magnitude() > targets.largest_magnitude()) {
     extreme_target = later.extreme_target;
   }

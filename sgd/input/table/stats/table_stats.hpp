@@ -193,6 +193,7 @@ struct TableStats {
   /// The label counts. While the classes are being fitted, all distinct labels are counted.
   /// Otherwise, only labels that are not in the recipe are counted.
   LabelOccurrences labels{};
+  bool has_label_lists = false;  ///< True if some label is a list. Not sent to other nodes.
   NumberStats targets{};         ///< Statistics of the numeric labels.
   Occurrences extreme_target{};  ///< The target with the largest magnitude.
 
