@@ -11,6 +11,7 @@ from sklearn.utils.multiclass import check_classification_targets
 from ._model import Model
 from ._npy import iterate_blocks
 from ._spelling import find_spellings, fold_class
+from ._tags import TagLists, has_lists, unwrap_lists
 
 # From here on, distinct integers may be equal as float32, which is the type of the program's labels.
 _MIN_INEXACT_LABEL = 2**24
@@ -19,7 +20,9 @@ _ROWS_PER_BLOCK = 2**15
 
 
 def find_classes(y: np.ndarray) -> np.ndarray:
-    """Return the sorted distinct values of y. Raise ValueError if they cannot be classes."""
+    """Return the sorted distinct labels of y. Raise ValueError if they cannot be classes."""
+    if has_lists(y):
+        y = TagLists.from_targets(y).values
     if y.dtype == object:
         values = set(y.tolist())  # much faster than sorting all objects
         if all(isinstance(value, str) for value in values):
@@ -125,14 +128,33 @@ class ClassEncoding:
         spellings = {label: name for label in unknown for name in find_spellings([label], classes, fold_class).values()}
         return np.array([spellings.get(label, label) for label in labels.tolist()], object) if spellings else y
 
-    def encode(self, y: np.ndarray) -> np.ndarray:
-        """Return the label of each element of y. Raise ValueError if one is not a class."""
-        return self.encode_and_count(y)[0]
+    def mark_tags(self, y: np.ndarray) -> np.ndarray:
+        """Return a row of 0 and 1 for each element of y, with a column per class, and a last one for unknown tags."""
+        lists = TagLists.from_targets(y)
+        index_of_class = {value: index for index, value in enumerate(self.classes.tolist())}
+        tags = np.asarray(self.respell(lists.values)).tolist()
+        marks = np.zeros((len(y), len(self.classes) + 1), bool)
+        marks[lists.rows, [index_of_class.get(tag, -1) for tag in tags]] = True
+        return marks
+
+    def encode(self, y: np.ndarray, is_multilabel: bool = False) -> np.ndarray | TagLists:
+        """Return the label, or the labels, of each element of y. Raise ValueError if one is not a class."""
+        return self.encode_and_count(y, None, is_multilabel)[0]
 
     def encode_and_count(
-        self, y: np.ndarray, sample_weights: np.ndarray | None = None
-    ) -> tuple[np.ndarray, np.ndarray]:
+        self, y: np.ndarray, sample_weights: np.ndarray | None = None, is_multilabel: bool = False
+    ) -> tuple[np.ndarray | TagLists, np.ndarray]:
         """Return the result of encode(), and the total sample weight of each class. By default, each row counts 1."""
+        if not is_multilabel:
+            return self._encode_classes(unwrap_lists(y), sample_weights)
+
+        lists = TagLists.from_targets(y)
+        labels, totals = self._encode_classes(
+            lists.values, None if sample_weights is None else sample_weights[lists.rows]
+        )
+        return TagLists(lists.starts, labels), totals
+
+    def _encode_classes(self, y: np.ndarray, sample_weights: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
         labels, totals = np.empty(len(y), self.labels.dtype), np.zeros(len(self.classes))
         for first in range(0, len(y), _ROWS_PER_BLOCK):
             rows = slice(first, first + _ROWS_PER_BLOCK)

@@ -8,6 +8,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 from scipy.special import expit, log_expit, log_softmax, logit, softmax
 from sklearn.base import ClassifierMixin
+from sklearn.metrics import accuracy_score
 from sklearn.utils.metaestimators import available_if
 from sklearn.utils.validation import check_is_fitted
 
@@ -20,8 +21,9 @@ from ._messages import warn
 from ._model import Model
 from ._options import can_warm_start, make_class_options
 from ._positive_class import choose_positive, record_guess
+from ._tags import has_tags, read_lists, unwrap_labels
 from ._training import TrainingResult
-from ._validation import Features, unwrap_labels
+from ._validation import Features
 
 
 def _has_probabilities(classifier: HogwildClassifier) -> bool:
@@ -53,7 +55,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         where each sample counts by its weight. Unlike `threshold`, class weights distort the probabilities.
     threshold : float, default=None
         Probability of the positive class above which `predict` returns that class. `fit` stores it in the model, and
-        raises ValueError if the positive class is unclear.
+        raises ValueError if the positive class is unclear. With tags, it applies to each tag.
     pos_label : object, default=None
         The positive one of two classes, for `threshold`, `report_` and saved models. None means the larger number,
         True, or a name such as "yes"; with other names, the class is unclear. An update keeps the model's class.
@@ -120,7 +122,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Factor of temperature scaling, which `coef_` and `intercept_` already include. It is 1 unless
         ``alpha="auto"`` has chosen it for sparse rows in several classes.
     classes_ : ndarray of shape (n_classes,)
-        Class labels, sorted.
+        Class labels or tags, sorted.
     coef_ : ndarray of shape (1, n_coefs) or (n_classes, n_coefs)
         Feature weights, in the units of X: one per column if all columns are numbers, and otherwise one per name in
         `coef_names_`. There is a single row if there are two classes.
@@ -193,16 +195,15 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         initial_model: Model | None = None,
     ) -> TrainingResult:
         """Label `rows` with the classes y, add the flags for the classes, and continue as `_train`."""
-        if initial_model is not None and initial_model.is_multilabel:
-            raise ValueError("cannot continue training a multi-label model from Python; use `hogwild train --init`")
+        is_multilabel = has_tags(y) if initial_model is None else initial_model.is_multilabel
 
         # The parameter `threshold` replaces the threshold of the initial model, even if the parameter is None.
         if initial_model is not None and initial_model.threshold:
             initial_model = initial_model.with_fields(threshold=None)
 
-        labels, totals = self._encoding.encode_and_count(y, rows.sample_weights)
-        positive = choose_positive(self, self._encoding, totals, initial_model)
-        options = [*options, *make_class_options(self, self._encoding, totals, positive, initial_model)]
+        labels, totals = self._encoding.encode_and_count(y, rows.sample_weights, is_multilabel)
+        positive = choose_positive(self, self._encoding, totals, initial_model, is_multilabel)
+        options = [*options, *make_class_options(self, self._encoding, totals, positive, initial_model, is_multilabel)]
         result = self._train(replace(rows, labels=labels), options, initial_model)
         self._model = record_guess(self._model, positive)
         return result
@@ -300,21 +301,22 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Returns
         -------
         y_pred : ndarray of shape (n_samples,)
-            Class with the highest score, unless `threshold` decides. A loaded multi-label model gives a matrix instead,
-            with a column of 0 and 1 for each class.
+            Class with the highest score, unless `threshold` decides. A model of tags gives a matrix instead,
+            with a column of 0 and 1 for each of `classes_`.
         """
         return self._reduce_scores(X, self._choose_classes)
 
     def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
         """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
+        if self._model.is_multilabel:
+            return (scores > logit(self._model.threshold or 0.5)).astype(int)
+
         if threshold := self._model.threshold:
             # probability > threshold is equivalent to log-odds > logit(threshold).
             positive = self._encoding.find_positive(self._model)
             is_positive = self._to_log_odds(scores)[:, positive] > logit(threshold)
             return self.classes_[np.where(is_positive, positive, 1 - positive)]
 
-        if self._model.is_multilabel:
-            return (scores > 0).astype(int)
         if scores.shape[1] == 1:
             return self.classes_[(scores[:, 0] > 0).astype(int)]
         return self.classes_[scores.argmax(axis=1)]
@@ -372,17 +374,26 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Returns
         -------
         score : float
-            Weighted share of the samples whose class is predicted.
+            Weighted share of the samples whose class, or whose whole set of tags, is predicted.
         """
         if is_dask(X):
             return import_dask_engine().score(self, X, y, sample_weight)
         check_is_fitted(self)
-        return super().score(X, self._encoding.respell(unwrap_labels(y)), sample_weight)
+        if not self._model.is_multilabel:
+            return super().score(X, self._encoding.respell(unwrap_labels(y)), sample_weight)
+
+        lists = read_lists(y)
+        if lists is None and np.shape(y)[1:] == self.classes_.shape:  # y has indicators, as `predict` returns them
+            return super().score(X, y, sample_weight)
+        actual = self._encoding.mark_tags(np.ravel(y) if lists is None else lists)
+        predicted = np.pad(self.predict(X), [(0, 0), (0, 1)])  # an unknown tag is never predicted
+        return float(accuracy_score(actual, predicted, sample_weight=sample_weight))
 
     def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         self._set_classes(ClassEncoding.from_model(model))
         if model.threshold:
             self.threshold = model.threshold
+        if model.threshold and not model.is_multilabel:
             self.pos_label = self.classes_.tolist()[self._encoding.find_positive(model)]
         self._set_model(model.with_label_names(()), feature_names)
 
@@ -397,7 +408,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             Training samples. A list or a Series of strings is one column of text.
             A Dask DataFrame or array is trained on by its workers; see docs/how-to/clusters.md.
         y : array-like of shape (n_samples,)
-            Class labels.
+            Class labels, or a list of tags for each sample.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
         groups : array-like of shape (n_samples,), default=None
@@ -427,7 +438,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
                 f"warm_start requires the same classes as before: the classes were {self.classes_}, but y has {classes}"
             )
 
-        initial_model = previous_model if previous_model and can_warm_start(self, previous_model) else None
+        is_same_task = previous_model and previous_model.is_multilabel == has_tags(y)
+        initial_model = previous_model if is_same_task and can_warm_start(self, previous_model) else None
         options = self._make_fit_options(initial_model)
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(classes))
@@ -457,7 +469,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
             New training samples.
         y : array-like of shape (n_samples,)
-            Class labels.
+            Class labels, or a list of tags for each sample.
         classes : array-like of shape (n_classes,), default=None
             All classes that this and later calls will see. None uses the classes in y. Ignored once a model exists.
         sample_weight : array-like of shape (n_samples,), default=None

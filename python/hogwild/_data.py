@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from itertools import chain, pairwise
+from itertools import chain, pairwise, starmap
 from typing import Any, BinaryIO, NamedTuple
 
 import numpy as np
@@ -20,6 +20,7 @@ from ._frames import build_table, escape_commas, import_pyarrow, list_parents, m
 from ._npy import stream_npy, write_npy
 from ._program import create_input_file, create_memory_file, get_path
 from ._recipe import Recipe
+from ._tags import TagLists
 
 
 @dataclass(frozen=True)
@@ -31,7 +32,7 @@ class Rows:
     X : ndarray, CSR matrix or pyarrow.Table of shape (n_samples, n_features)
         A sparse matrix is float32, finite and in canonical format. An array has any numeric dtype, and the program checks
         its values. A table comes from _frames.to_arrow().
-    labels : ndarray of shape (n_samples,) or None
+    labels : ndarray of shape (n_samples,), TagLists or None
         Numeric class labels (see ClassEncoding) or regression targets. None if they are not known yet.
     sample_weights : ndarray of shape (n_samples,) or None
         Positive sample weights. None means that all are 1.
@@ -46,7 +47,7 @@ class Rows:
     """
 
     X: Any
-    labels: np.ndarray | None = None
+    labels: np.ndarray | TagLists | None = None
     sample_weights: np.ndarray | None = None
     label_name: str = "label"
     groups: np.ndarray | None = None
@@ -121,7 +122,7 @@ def open_rows(
 
 _ENTRY_BYTES = 8
 _ENTRIES_PER_BLOCK = (1 << 20) // _ENTRY_BYTES  # a block of a row file should have about a megabyte
-_ROW_FILE_HEADER = struct.Struct("<8sIH2BQ4I")
+_ROW_FILE_HEADER = struct.Struct("<8sI4BQ4I")
 _NO_CHECKSUM = bytes(8)
 
 
@@ -131,6 +132,7 @@ class _RowFileHeader(NamedTuple):
     magic: bytes = b"\x89HWD\r\n\x1a\n"
     version: int = 13
     has_checksums: bool = False
+    is_multilabel: bool = False
     has_sample_weights: bool = False
     has_groups: bool = False
     encoding_id: int = 0
@@ -143,9 +145,9 @@ class _RowFileHeader(NamedTuple):
 def _are_dense(parts: list[Rows]) -> bool:
     """Return True if `parts` can go to the program in NumPy's format.
 
-    That format has no groups. A matrix of zeros also needs a row file, which can store an explicit 0.
+    That format has no groups or tags. A matrix of zeros also needs a row file, which can store an explicit 0.
     """
-    if any(sparse.issparse(part.X) or part.groups is not None for part in parts):
+    if any(sparse.issparse(part.X) or part.groups is not None or isinstance(part.labels, TagLists) for part in parts):
         return False
     # The first row usually decides, which saves a pass over the array.
     return any(part.X[:1].any() or part.X.any() for part in parts)
@@ -187,7 +189,8 @@ def _concatenate_matrices(parts: list[Rows]) -> Rows:
     matrices = [part.X for part in parts]
     X = sparse.vstack(matrices, format="csr") if any(map(sparse.issparse, matrices)) else np.concatenate(matrices)
     sample_weights = [_get_sample_weights(part) for part in parts]
-    return Rows(X, np.concatenate([part.labels for part in parts]), np.concatenate(sample_weights))
+    concatenate = TagLists.concatenate if isinstance(parts[0].labels, TagLists) else np.concatenate
+    return Rows(X, concatenate([part.labels for part in parts]), np.concatenate(sample_weights))
 
 
 def write_row_file(file: BinaryIO, rows: Rows) -> None:
@@ -196,12 +199,17 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
 
-    # A block consists of whole rows. The file lists the rows, the entries and the extra labels (none) of each block.
+    is_multilabel = isinstance(rows.labels, TagLists)
+    labels, extra_rows, extra_labels = rows.labels.split_first() if is_multilabel else (rows.labels, [], [])
+
+    # A block consists of whole rows. The file lists the rows, the entries and the extra labels of each block.
     first_rows = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
     bounds = np.union1d(first_rows, [0, X.shape[0]]).tolist()
-    block_sizes = [(end - first, X.indptr[end] - X.indptr[first], 0) for first, end in pairwise(bounds)]
+    extra_bounds = np.searchsorted(extra_rows, bounds)
+    block_sizes = np.diff([bounds, X.indptr[bounds], extra_bounds]).T
 
     header = _RowFileHeader(
+        is_multilabel=is_multilabel,
         has_sample_weights=rows.sample_weights is not None and bool(np.any(rows.sample_weights != 1)),
         has_groups=rows.groups is not None,
         block_count=len(block_sizes),
@@ -211,17 +219,19 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     def write_array(array: np.ndarray, dtype: str) -> None:
         file.write(np.ascontiguousarray(array, dtype).data)
 
-    for first, end in pairwise(bounds):
+    for (first, end), extras in zip(pairwise(bounds), starmap(slice, pairwise(extra_bounds))):
         row_lengths = np.diff(X.indptr[first : end + 1])
         entries = slice(X.indptr[first], X.indptr[end])
         write_array(row_lengths, "<u4")
         write_array(X.indices[entries], "<u4")
         write_array(X.data[entries], "<f4")
-        write_array(rows.labels[first:end], "<f8")
+        write_array(labels[first:end], "<f8")
         if header.has_sample_weights:
             write_array(rows.sample_weights[first:end], "<f4")
         if header.has_groups:
             write_array(rows.groups[first:end], "<u4")
+        if is_multilabel:
+            file.write(np.rec.fromarrays([extra_rows[extras] - first, extra_labels[extras]], "<u4,<f4").tobytes())
         file.write(_NO_CHECKSUM)
     file.flush()
 
@@ -329,6 +339,13 @@ def _validate_column(name: str, kind: str | None, column: Any) -> None:
         raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
 
 
+def _to_label_column(labels: np.ndarray | TagLists) -> Any:
+    pyarrow = import_pyarrow()
+    if isinstance(labels, TagLists):
+        return pyarrow.LargeListArray.from_arrays(labels.starts, labels.values)
+    return pyarrow.array(labels)
+
+
 def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
     """Return the table that `layout` describes. Raise an error if the program cannot read a column of X."""
     pyarrow = import_pyarrow()
@@ -347,7 +364,7 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> _SizedTable:
 
     if layout.weight_column:
         columns[layout.weight_column] = pyarrow.array(rows.sample_weights)
-    label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
+    label = {layout.label: absent if rows.labels is None else _to_label_column(rows.labels)}
     table = pyarrow.table(label | columns if layout.is_label_first else columns | label)
     table = build_table((fields.get(field.name, field) for field in table.schema), table.columns)
     return _SizedTable(table, estimate_encoded_bytes(table))

@@ -229,6 +229,7 @@ def make_class_options(
     totals: np.ndarray,
     positive: PositiveClass | None,
     initial_model: Model | None = None,
+    is_multilabel: bool = False,
 ) -> list[str]:
     """Return the flags for the classes and their weights. `totals` has the total sample weight of each class."""
     options = [f"--positive={positive.label}"] if positive else []
@@ -237,7 +238,9 @@ def make_class_options(
 
     # The program keeps the class weights of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
-    if estimator.class_weight is not None or had_class_weights:
+    if is_multilabel and estimator.class_weight == "balanced":
+        options.append("--class-weight=balanced")  # Each tag is balanced against the rows without it.
+    elif estimator.class_weight is not None or had_class_weights:
         class_weights = _compute_class_weights(estimator.class_weight, encoding.classes.tolist(), totals)
         for label, class_weight in zip(encoding.labels, class_weights):
             options.append(f"--class-weight={label}={class_weight or _MIN_CLASS_WEIGHT}")

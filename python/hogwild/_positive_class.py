@@ -28,18 +28,25 @@ class PositiveClass(NamedTuple):
 
 
 def choose_positive(
-    estimator: Any, encoding: ClassEncoding, totals: np.ndarray, initial_model: Model | None = None
+    estimator: Any,
+    encoding: ClassEncoding,
+    totals: np.ndarray,
+    initial_model: Model | None = None,
+    is_multilabel: bool = False,
 ) -> PositiveClass | None:
-    """Return the positive class of a fit, or None if there are more than two classes.
+    """Return the positive class of a fit, or None if there are tags or more than two classes.
 
     `totals` has the total sample weight of each class. Raises ValueError if `pos_label` or `threshold` is invalid.
     """
     classes, threshold, pos_label = encoding.classes.tolist(), estimator.threshold, estimator.pos_label
-    if threshold is not None and (len(classes) != 2 or estimator.loss != "log_loss"):
-        raise ValueError(f'threshold={threshold!r} needs two classes and loss="log_loss"')
-    if pos_label is not None and (len(classes) != 2 or pos_label not in classes):
+    is_binary = len(classes) == 2 and not is_multilabel
+    if threshold is not None and (not (is_binary or is_multilabel) or estimator.loss != "log_loss"):
+        raise ValueError(f'threshold={threshold!r} needs two classes or tags, and loss="log_loss"')
+    if pos_label is not None and is_multilabel:
+        raise ValueError(f"pos_label={pos_label!r}; expected None, because y has several labels per row")
+    if pos_label is not None and (not is_binary or pos_label not in classes):
         raise ValueError(f"pos_label={pos_label!r}; expected one of two classes, but the classes are {classes}")
-    if len(classes) != 2:
+    if not is_binary:
         return None
 
     if pos_label is not None:
@@ -93,7 +100,8 @@ def _ask_program(classes: tuple[tuple[str, float], ...]) -> tuple[int, bool]:
 
         # The score favours the positive class, so it rises with the index if that is the second class.
         model = Model(link.read_bytes())
-        return int(model.weights[0, 0] > 0), _is_positive_guessed(model)
+        if not model.is_multilabel:  # The program takes a name such as ["a", "b"] for a list of tags.
+            return int(model.weights[0, 0] > 0), _is_positive_guessed(model)
     return 1, True
 
 

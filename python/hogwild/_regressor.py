@@ -10,7 +10,8 @@ from sklearn.utils.validation import check_is_fitted
 
 from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
-from ._validation import Features, unwrap_labels
+from ._tags import unwrap_labels
+from ._validation import Features
 
 
 @generate_init

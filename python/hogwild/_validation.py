@@ -21,6 +21,7 @@ from ._data import Rows
 from ._messages import warn
 from ._options import changes_columns, has_curves
 from ._recipe import Recipe
+from ._tags import is_missing, read_lists, unwrap_lists
 
 # An array-like, a sparse matrix, or a pandas, Polars or Arrow table. These libraries are optional.
 type Features = Any
@@ -85,16 +86,9 @@ def _name_text_column(strings: Any) -> str:
     return _frames.to_name(name) if isinstance(name, str) and name.strip() else "text"
 
 
-def _is_missing(value: Any) -> bool:
-    try:
-        return value is None or bool(value != value)
-    except TypeError:  # pandas.NA is neither equal nor unequal to itself.
-        return True
-
-
 def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
     """Return `rows` with a group for each row. `recipe` is the current model's recipe, if there is one."""
-    if any(map(_is_missing, set(groups.tolist()))):
+    if any(map(is_missing, set(groups.tolist()))):
         raise ValueError("groups has missing values")
     numbers = np.unique(groups, return_inverse=True)[1]
     if not rows.is_table:
@@ -147,35 +141,28 @@ def make_rows(X: Any, y: np.ndarray, sample_weights: np.ndarray | None, label_na
     return Rows(X, None, sample_weights, label_name), y
 
 
-def unwrap_labels(y: ArrayLike) -> ArrayLike:
-    """Return y with the label "spam" in place of each list ``["spam"]``. Raise ValueError for other lists."""
-    lists = (list, tuple, np.ndarray)
-    labels = np.asarray(y)
-    if labels.dtype != object or labels.ndim != 1 or set(map(type, labels)).isdisjoint(lists):
-        return y
-
-    def unwrap(label: Any) -> Any:
-        values = label if isinstance(label, lists) else [label]
-        if len(values) == 0 or (len(values) == 1 and _is_missing(values[0])):
-            raise ValueError("y has missing values or empty lists; drop those rows")
-        if len(values) > 1:
-            raise ValueError(f"y contains the list {list(values)}; expected one label per row")
-        return values[0]
-
-    return np.array(list(map(unwrap, labels)))
-
-
 def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
-    """Return y as a vector without NaN. If `are_numbers`, its dtype is float64."""
+    """Return y as a vector without NaN. If `are_numbers`, its dtype is float64. Otherwise it may have lists (_tags.py)."""
     if isinstance(y, str):
         raise ValueError(f"y={y!r}; expected the target values, such as X[{y!r}], with that column removed from X")
+
+    if not isinstance(y, list | tuple) and not sparse.issparse(y):
+        y = np.asarray(y)
+    if (lists := read_lists(y)) is not None:
+        if not are_numbers:
+            return lists
+        y = unwrap_lists(lists)
 
     # scikit-learn would convert pandas' nullable integers and booleans to floats.
     targets = y if sparse.issparse(y) else np.asarray(y, order="C")
     # A plain vector needs no check. The first call of column_or_1d searches all installed packages for plugins.
     if sparse.issparse(y) or targets.ndim != 1 or targets.dtype.kind not in "biufOU":
+        if not are_numbers and targets.ndim == 2 and targets.shape[1] > 1:
+            raise ValueError(
+                f"y should be a 1d array, but has the shape {targets.shape}; for several labels per row, pass a list "
+                "of each row's labels, as MultiLabelBinarizer.inverse_transform returns it"
+            )
         targets = column_or_1d(targets, warn=True)
-    targets = unwrap_labels(targets)
 
     if are_numbers:
         try:

@@ -242,10 +242,16 @@ def _compute_outputs(estimator: Any, methods: list[str], X: Any) -> list[pa.Arra
 
     outputs = {
         "decision_function": _to_lists(scores),
-        "predict_proba": _to_lists(expit(scores) if scores.shape[1] == 2 else softmax(scores, axis=1)),
-        "predict": pa.array(classes),
+        "predict_proba": _to_lists(softmax(scores, axis=1) if estimator._are_outputs_exclusive() else expit(scores)),
+        "predict": pa.array(classes) if classes.ndim == 1 else _list_tags(classes, estimator.classes_),
     }
     return [outputs[method] for method in methods]
+
+
+def _list_tags(indicators: np.ndarray, tags: np.ndarray) -> pa.Array:
+    """Return an Arrow array with a list of the `tags` that each row of `indicators` marks."""
+    starts = np.append(0, indicators.sum(axis=1).cumsum()).astype(np.int32)
+    return pa.ListArray.from_arrays(starts, pa.array(tags).take(indicators.nonzero()[1]))
 
 
 def _to_lists(matrix: np.ndarray) -> pa.Array:
@@ -258,7 +264,7 @@ class SparkHogwildClassifierModel(_HogwildModel, _ClassifierParams):
 
     `transform` adds the vectors `rawPredictionCol` and, with ``loss="log_loss"``, `probabilityCol`. They have one
     element for each of `classes`. It also adds `predictionCol`, which is a double if the labels were numbers, and
-    otherwise has their type. An empty name leaves a column out.
+    otherwise has their type. For tags, it is an array of these. An empty name leaves a column out.
     """
 
     @property
@@ -271,6 +277,8 @@ class SparkHogwildClassifierModel(_HogwildModel, _ClassifierParams):
         if hasattr(self._estimator, "predict_proba"):
             outputs["predict_proba"] = types.StructField(self.getProbabilityCol(), _SCORES_TYPE)
         label_type = _SPARK_TYPES[self._estimator.classes_.dtype.kind]
+        if self._estimator._model.is_multilabel:
+            label_type = types.ArrayType(label_type)
         return outputs | {"predict": types.StructField(self.getPredictionCol(), label_type)}
 
 
@@ -376,7 +384,9 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
         if num_workers is not None and not (isinstance(num_workers, Integral) and 1 <= num_workers <= 1000):
             raise ValueError(f"num_workers={num_workers!r}; expected None or an integer from 1 to 1000")
         label_type = spark_engine.get_type(dataset, label)
-        if not isinstance(label_type, types.NumericType | types.StringType | types.BooleanType):
+        has_lists = isinstance(label_type, types.ArrayType) and isinstance(self, _ClassifierParams)
+        value_type = label_type.elementType if has_lists else label_type
+        if not isinstance(value_type, types.NumericType | types.StringType | types.BooleanType):
             raise TypeError(f"labelCol={label!r} has the type {label_type.simpleString()}; expected numbers or strings")
 
         weight_column = (self.isSet(self.weightCol) and self.getWeightCol()) or None
@@ -400,7 +410,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     featuresCol : str, default="features"
         One column of vectors, or of arrays of numbers. It is used unless `featuresCols` is set.
     labelCol : str, default="label"
-        Column of the classes: numbers, strings or booleans.
+        Column of the classes: numbers, strings or booleans. Arrays of these are tags.
     weightCol : str, optional
         Column of the sample weights.
     predictionCol, probabilityCol, rawPredictionCol : str

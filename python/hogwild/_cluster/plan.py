@@ -15,6 +15,7 @@ from .._data import Rows, open_rows
 from .._messages import collect_warnings
 from .._model import Model
 from .._positive_class import PositiveClass, choose_positive
+from .._tags import TagLists
 from .._training import find_hashed_names, train
 from .summary import ShardSummary, align_table, pool_fields, pool_samples
 
@@ -44,6 +45,8 @@ class Plan:
         Columns of a table, which every shard must give to its node. Empty for a matrix.
     positive : PositiveClass or None
         The positive one of two classes.
+    is_multilabel : bool
+        Whether the labels are tags.
     """
 
     options: list[str]
@@ -54,6 +57,11 @@ class Plan:
     n_features: int
     fields: list[Any] = field(default_factory=list)
     positive: PositiveClass | None = None
+    is_multilabel: bool = False
+
+    def encode(self, y: np.ndarray) -> np.ndarray | TagLists:
+        """Return y as the program reads it."""
+        return self.encoding.encode(y, self.is_multilabel) if self.encoding else y
 
 
 def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[str]:
@@ -65,15 +73,15 @@ def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[s
 
 
 def _plan_classes(
-    estimator: Any, summaries: list[ShardSummary]
+    estimator: Any, summaries: list[ShardSummary], is_multilabel: bool
 ) -> tuple[ClassEncoding, PositiveClass | None, list[str]]:
     """Return the encoding of the classes of all shards, the positive class, and the flags for the classes."""
-    all_classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
+    all_classes = np.concatenate([classes for summary in summaries for classes in summary.classes] or [[]])
     encoding = ClassEncoding.from_classes(find_classes(all_classes))
 
     totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
-    positive = choose_positive(estimator, encoding, totals.sum(axis=0))
-    options = _options.make_class_options(estimator, encoding, totals.sum(axis=0), positive)
+    positive = choose_positive(estimator, encoding, totals.sum(axis=0), None, is_multilabel)
+    options = _options.make_class_options(estimator, encoding, totals.sum(axis=0), positive, None, is_multilabel)
     return encoding, positive, [*options, _options.make_labels_option(encoding)]
 
 
@@ -85,10 +93,11 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     if len(widths) > 1:
         raise ValueError(f"the rows of X have different numbers of features, such as {widths[0]} and {widths[1]}")
 
+    is_multilabel = any(summary.has_tags for summary in summaries)
     if is_regressor(estimator):
         encoding, positive, label_options = None, None, []
     else:
-        encoding, positive, label_options = _plan_classes(estimator, summaries)
+        encoding, positive, label_options = _plan_classes(estimator, summaries, is_multilabel)
 
     epochs = _options.resolve_epochs(estimator)
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
@@ -100,7 +109,12 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         recipe_options = _options.make_recipe_options(estimator)
         if estimator.auto_features:
             table, y, sample_weights = pool_samples(summaries)
-            rows = Rows(align_table(table, fields), encoding.encode(y) if encoding else y, sample_weights, label_name)
+            rows = Rows(
+                align_table(table, fields),
+                encoding.encode(y, is_multilabel) if encoding else y,
+                sample_weights,
+                label_name,
+            )
             recipe_options = _choose_features(estimator, rows, [*label_options, *recipe_options])
         options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
@@ -115,7 +129,15 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
     n_features = len(fields) if is_table else widths[0]
     return Plan(
-        options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features, fields, positive
+        options,
+        key,
+        encoding,
+        label_name,
+        _options.resolve_column_kinds(estimator),
+        n_features,
+        fields,
+        positive,
+        is_multilabel,
     )
 
 
@@ -124,8 +146,5 @@ def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> di
     if model.recipe is None:
         return {}
     samples = (summary.sample for summary in summaries)
-    parts = (
-        Rows(align_table(table, plan.fields), plan.encoding.encode(y) if plan.encoding else y)
-        for table, y, _ in samples
-    )
+    parts = (Rows(align_table(table, plan.fields), plan.encode(y)) for table, y, _ in samples)
     return find_hashed_names(parts, model)

@@ -303,8 +303,13 @@ def run_tasks(
     # The tasks expect the columns of X, then the label, and then any sample weights.
     columns = features.select(frame)
     for name in [label] if weight_column is None else [label, weight_column]:
-        is_number = isinstance(get_type(frame, name), types.NumericType)
-        columns.append(get_column(name).cast("double") if is_number else get_column(name))
+        match get_type(frame, name):
+            case types.NumericType():
+                columns.append(get_column(name).cast("double"))
+            case types.ArrayType(elementType=types.NumericType()):
+                columns.append(get_column(name).cast("array<double>"))
+            case _:
+                columns.append(get_column(name))
     num_workers = num_workers or _choose_worker_count(context)
 
     host = context.getConf().get("spark.driver.host")

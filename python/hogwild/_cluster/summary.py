@@ -12,6 +12,7 @@ from sklearn.utils import assert_all_finite, check_array
 from .. import _frames, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows
+from .._tags import has_lists, has_tags
 
 # The size of the sample of all shards together, and the least that one shard contributes if it can.
 _SAMPLE_ROWS, _MIN_SHARD_SAMPLE_ROWS = 30_000, 500
@@ -145,6 +146,8 @@ class ShardSummary:
         Classes of each partition, with their dtype.
     class_totals : Counter
         Total weight of each class.
+    has_tags : bool
+        Whether some row has several labels.
     sample : Sample or None
         Random rows of a table, in random order, from which crosses are chosen, and hashed features get their names.
     """
@@ -155,6 +158,7 @@ class ShardSummary:
     classes: list[np.ndarray] = field(default_factory=list)
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
+    has_tags: bool = False
 
 
 def _merge_fields(fields: dict[str, Any], more: Iterable[Any]) -> None:
@@ -191,6 +195,17 @@ def pool_samples(summaries: list[ShardSummary]) -> Sample:
     return _concatenate_samples(parts)
 
 
+def _count_classes(y: np.ndarray, sample_weights: np.ndarray | None, summary: ShardSummary) -> None:
+    """Add the labels of one partition to `summary`."""
+    classes = find_classes(y)
+    if len(classes) == 0:  # All rows have an empty list of tags.
+        return
+    totals = ClassEncoding(classes, np.arange(len(classes))).encode_and_count(y, sample_weights, has_lists(y))[1]
+    summary.classes.append(classes)
+    summary.class_totals.update(dict(zip(classes.tolist(), totals.tolist())))
+    summary.has_tags |= has_tags(y)
+
+
 def summarize_shard(
     parts: Iterable[tuple[Rows, np.ndarray]], is_regression: bool, shard: int, shard_count: int
 ) -> ShardSummary:
@@ -204,10 +219,7 @@ def summarize_shard(
         else:
             summary.widths.add(rows.X.shape[1])
         if not is_regression:
-            classes = find_classes(y)
-            indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)
-            summary.classes.append(classes)
-            summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.sample_weights).tolist())))
+            _count_classes(y, rows.sample_weights, summary)
         if rows.is_table:
             sampler.add(Sample(rows.X, y, np.ones(len(y)) if rows.sample_weights is None else rows.sample_weights))
 

@@ -144,7 +144,7 @@ class ShardTask:
     def _label_rows(self, partitions: Iterable[Partition], plan: Plan) -> Iterator[Rows]:
         for rows, y in self._read(partitions):
             X = align_table(rows.X, plan.fields) if rows.is_table else rows.X
-            yield replace(rows, X=X, labels=plan.encoding.encode(y) if plan.encoding else y, label_name=plan.label_name)
+            yield replace(rows, X=X, labels=plan.encode(y), label_name=plan.label_name)
 
     def _start_node(self, start: messages.Start, plan: Plan, data: ProgramInput) -> None:
         host = f"[{self._worker.host}]" if ":" in self._worker.host else self._worker.host

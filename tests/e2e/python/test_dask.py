@@ -150,6 +150,21 @@ def test_automatic_features_find_a_pair_that_no_partition_shows(nodes, distribut
 
 
 @engines
+@pytest.mark.parametrize("as_matrix", [False, True], ids=["table", "matrix"])
+def test_lists_are_tags_even_if_only_one_partition_has_several(nodes, distribute, as_matrix):
+    dask = pytest.importorskip("dask")
+    marks = np.array([[0, 0], [1, 0], [0, 1]] * 200 + [[1, 1]] * 100)
+    frame = pd.DataFrame(marks * 1.0, columns=["a", "b"]).assign(y=[np.compress(row, ["art", "law"]) for row in marks])
+    with dask.config.set({"dataframe.convert-string": False}):
+        table = distribute(*cut(frame, 300, 600))
+        features = table[["a", "b"]].to_dask_array() if as_matrix else table[["a", "b"]]
+        model = HogwildClassifier(random_state=0).fit(features, table["y"])
+        assert model.classes_.tolist() == ["art", "law"]
+        assert np.array_equal(model.predict(features).compute(), marks)
+        assert model.score(features, table["y"]) == 1
+
+
+@engines
 def test_a_threshold_applies_to_the_positive_class_and_a_guess_is_saved_as_one(nodes, table, tmp_path):
     features, y = table.drop(columns="status"), table["status"]
     with pytest.raises(ValueError, match="add pos_label='leaves' or pos_label='stays'"):

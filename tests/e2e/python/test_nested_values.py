@@ -167,7 +167,7 @@ def test_labels_and_texts_in_lists_mean_the_same_in_frames_and_in_parquet(tmp_pa
         results.append([*predictions, (tmp_path / "model").read_bytes()])
     assert results[0] == results[1]
 
-    for label, message in ([], "missing values"), (classes, "one label per row"):
+    for label, message in ([], "missing values"), ([classes], "flat list"):
         with pytest.raises(ValueError, match=message):
             classifier.fit(texts, pd.Series([label, *listed.label[1:]]))
 

@@ -100,6 +100,18 @@ def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api,
     np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
 
 
+@pytest.mark.parametrize("tags", [["art", "law", "tax"], [3, 7, 11]], ids=["names", "numbers"])
+def test_arrays_of_labels_are_tags(api, nodes, distribute, tmp_path, tags):
+    marks = np.random.default_rng(0).integers(0, 2, (400, 3))
+    frame = pd.DataFrame(marks * 1.0, columns=["a", "b", "c"]).assign(label=[np.compress(row, tags) for row in marks])
+    table = distribute(frame[:200], frame[200:])
+    api.SparkHogwildClassifier(featuresCols=["a", "b", "c"]).fit(table).save(str(tmp_path / "model"))
+
+    for row in api.SparkHogwildClassifierModel.load(str(tmp_path / "model")).transform(table).collect():
+        assert row.prediction == row.label
+        assert row.probability.toArray().round().tolist() == [row.a, row.b, row.c]
+
+
 def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
     from pyspark.ml import Pipeline, PipelineModel
     from pyspark.ml.evaluation import MulticlassClassificationEvaluator
