@@ -106,7 +106,8 @@ def test_the_guide_to_better_models_works_after_the_readme_example(swarm, isolat
 @needs_translations
 @needs_wordnet
 @pytest.mark.system
-def test_the_guide_to_corpora_works_as_shown(reader):
+def test_the_guide_to_texts_works_as_shown(reader):
+    reader.move_server(free_port())
     reader.follow("docs/how-to/corpus.md")
 
 
