@@ -147,6 +147,27 @@ def build_dictionary() -> Split:
     return Split(rows[TEST_PASSAGES:], rows[:TEST_PASSAGES])
 
 
+class TaggedRow(NamedTuple):
+    tags: list[str]
+    text: str
+
+
+def load_debtags() -> list[TaggedRow]:
+    """Return the name and the summary of each package that has Debtags, with these tags."""
+
+    def write(path: Path) -> None:
+        rows = []
+        for paragraph in run(["apt-cache", "dumpavail"]).stdout.strip().split("\n\n"):
+            fields = dict(re.findall(r"(?m)^(Package|Description)(?:-en)?: (.*)", paragraph))
+            if tags := re.search(r"(?m)^Tag: (.*(?:\n .*)*)", paragraph):
+                rows.append(
+                    TaggedRow(tags[1].replace(",", " ").split(), f"{fields['Package']} {fields['Description']}")
+                )
+        path.write_text(json.dumps(sorted(rows)))
+
+    return list(map(TaggedRow._make, json.loads(cached_file("debian-tags.json", write).read_text())))
+
+
 def load_split(name: str) -> Split:
     """Return the cached rows of the task "dictionary", "languages" or "maintainers". Both parts are shuffled."""
     build = {"dictionary": build_dictionary, "languages": build_languages, "maintainers": build_maintainers}[name]
