@@ -222,9 +222,9 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
 
         # Unpack the struct. MLlib expects scores and probabilities as vectors.
         columns = []
-        for field in outputs.values():
+        for method, field in outputs.items():
             column = prediction[field.name]
-            if field.dataType == _SCORES_TYPE:
+            if method != "predict":
                 column = array_to_vector(column)
             columns.append(column.alias(field.name))
         return dataset.select("*", *columns)
