@@ -53,13 +53,39 @@ struct SingleOutput {
     return pairs[0];
   }
 
+  /// Calls visit(k) for each entry k of `x`. The call uses the element of `table` that belongs to
+  /// the entry's feature. The CPU overlaps too few cache misses by itself, so the elements of a
+  /// large table are prefetched.
+  static void for_each_entry(SparseBlock x, const T* table, const auto& visit) {
+    // The data must arrive in time, but stay in the first-level cache until they are used.
+    constexpr std::size_t kDistance = 128;
+    constexpr std::size_t kCachedBytes = std::size_t{128} << 10U;
+    const std::size_t entries = x.entries();
+    const std::size_t lead = std::min(kDistance, entries);
+
+    // The union of the bits of some indices is within a factor of 2 of the largest index.
+    std::uint32_t index_bits = 0;
+    for (std::size_t k = 0; k < lead; ++k) index_bits |= x.features[k];
+
+    std::size_t k = 0;
+    if (index_bits * sizeof(T) >= kCachedBytes) {
+      for (std::size_t i = 0; i < lead; ++i) __builtin_prefetch(table + x.features[i]);
+#pragma GCC unroll 4
+      for (; k < entries - lead; ++k) {
+        __builtin_prefetch(table + x.features[k + kDistance]);
+        visit(k);
+      }
+    }
+#pragma GCC unroll 4
+    for (; k < entries; ++k) visit(k);
+  }
+
   /// Sets `scores` to X·weights. First writes the product of each entry to the scratch space
   /// `terms`, and then sums the terms of each row.
   static void multiply(SparseBlock x, const T* __restrict weights, T* __restrict scores,
                        T* __restrict terms) {
-    const std::size_t entries = x.entries();
-#pragma GCC unroll 4
-    for (std::size_t k = 0; k < entries; ++k) terms[k] = x.values[k] * weights[x.features[k]];
+    for_each_entry(x, weights,
+                   [=](std::size_t k) { terms[k] = x.values[k] * weights[x.features[k]]; });
 
     for (std::size_t i = 0; i < x.rows; ++i) {
       scores[i] = sum_terms(terms + (x.starts[i] - x.starts[0]), x.starts[i + 1] - x.starts[i]);
@@ -86,8 +112,8 @@ struct SingleOutput {
     }
 
     // This loop incurs cache misses, but it does not need to branch at row boundaries.
-#pragma GCC unroll 4
-    for (std::size_t k = 0; k < entries; ++k) sums[x.features[k]] += x.values[k] * by_entry[k];
+    for_each_entry(x, sums,
+                   [=](std::size_t k) { sums[x.features[k]] += x.values[k] * by_entry[k]; });
   }
 };
 
