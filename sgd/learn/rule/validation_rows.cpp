@@ -23,23 +23,20 @@ ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
       fold_arcs_(static_cast<unsigned>(std::lround(share * kArcs))),
       frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {
-  reserve_large(scales_, feature_count);
-  reserve_large(offsets_, feature_count);
-  reserve_large(frequencies_, feature_count);
-  reserve_large(zero_hashes_, feature_count);
+  reserve_large(terms_, feature_count);
 }
 
 // Returns frequency·log(input value) modulo 2³², or 0 if the input value was 0 up to rounding.
-inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) const {
+inline std::uint32_t ValidationRows::Term::hash(float value) const {
   constexpr float kRoundingError = 4e-6F;
-  const float input = offsets_[index] + scales_[index] * value;
-  const bool is_zero = std::abs(input) <= kRoundingError * std::abs(offsets_[index]);
+  const float input = offset + scale * value;
+  const bool is_zero = std::abs(input) <= kRoundingError * std::abs(offset);
 
   // Read as an integer, the bits of a float are nearly linear in its logarithm. The bits of a
   // negative float are inverted.
   const auto bits = std::bit_cast<std::int32_t>(input);
   const auto logarithm = static_cast<std::uint32_t>(bits ^ (bits >> 31));
-  return (frequencies_[index] * logarithm) & (is_zero ? 0U : ~0U);
+  return (frequency * logarithm) & (is_zero ? 0U : ~0U);
 }
 
 // Prepares the next feature's term of the hash that selects validation rows. A row's hash is
@@ -62,28 +59,33 @@ void ValidationRows::add_feature(const InputFeature& feature) {
   // values of different features unrelated logarithms.
   const std::uint64_t random = mix64(std::uint64_t{feature.id} + 1);
   const double factor = 0.5 + 0x1p-33 * static_cast<std::uint32_t>(random);
-  scales_.push_back(static_cast<float>(factor * feature.scale));
-  offsets_.push_back(static_cast<float>(factor * feature.offset));
-  frequencies_.push_back(static_cast<std::uint32_t>(random >> (64 - bits)) | 1U);
+  Term term{.scale = static_cast<float>(factor * feature.scale),
+            .offset = static_cast<float>(factor * feature.offset),
+            .frequency = static_cast<std::uint32_t>(random >> (64 - bits)) | 1U};
 
   // Sparse rows omit their zeros, so hash_row() starts from the hash of a row of zeros.
-  zero_hashes_.push_back(hash_value(scales_.size() - 1, 0.0F));
-  empty_row_hash_ += zero_hashes_.back();
+  term.zero_hash = term.hash(0.0F);
+  empty_row_hash_ += term.zero_hash;
+  terms_.push_back(term);
 }
 
-// Returns the sum of hash_value() over all features. It starts from a row of zeros, and replaces
+// Returns the sum of Term::hash() over all features. It starts from a row of zeros, and replaces
 // the terms of the stored values, so that both layouts give the same hash.
 std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row) const {
   const auto features = rows.features(row);
   const auto values = rows.values(row);
   std::uint32_t hash = empty_row_hash_;
   const auto add = [&](std::size_t index, float value) {
-    hash += hash_value(index, value) - zero_hashes_[index];
+    hash += terms_[index].hash(value) - terms_[index].zero_hash;
   };
 
   if (rows.is_dense()) {
     for (std::size_t i = 0; i < values.size(); ++i) add(i, values[i]);
   } else {
+    // Rows are hashed in order, so the terms of a later row can be loaded in the meantime.
+    for (const std::uint32_t index : rows.features(std::min(row + 2, rows.row_count() - 1))) {
+      __builtin_prefetch(&terms_[index]);
+    }
     for (std::size_t i = 0; i < values.size(); ++i) add(features[i], values[i]);
   }
   return hash;

@@ -60,21 +60,26 @@ class ValidationRows {
   }
 
  private:
+  /// A feature's term of the hash. Its fields are adjacent, so that each entry of a sparse row
+  /// reads only one cache line.
+  struct Term {
+    float scale = 1.0F;
+    float offset = 0.0F;
+    std::uint32_t frequency = 1;
+    std::uint32_t zero_hash = 0;  ///< The result of hash() if the feature is absent from a row.
+
+    [[nodiscard]] std::uint32_t hash(float value) const;
+  };
+
   /// Computes and caches the number (1 to 255) of the arc that contains the hash of `row`.
   std::uint8_t find_arc(const TrainingRows& rows, std::uint64_t row) const;
-  [[nodiscard]] std::uint32_t hash_value(std::size_t index, float value) const;
   [[nodiscard]] std::uint32_t hash_row(const RowMatrix& rows, std::uint64_t row) const;
 
   double share_;
   unsigned fold_arcs_;  ///< The number of consecutive arcs in each fold.
   int frequency_bits_;
   std::uint32_t empty_row_hash_ = 0x9e3779b9U;
-  // Indexed by feature. Separate arrays let the compiler vectorize the loop over a dense row.
-  std::vector<float> scales_;
-  std::vector<float> offsets_;
-  std::vector<std::uint32_t> frequencies_;
-  /// For each feature, holds the result of hash_value() when the feature is absent from a row.
-  std::vector<std::uint32_t> zero_hashes_;
+  std::vector<Term> terms_;  ///< Indexed by feature.
 };
 
 }  // namespace hogwild::sgd
