@@ -35,7 +35,7 @@ namespace {
 /// Distributions are measured for this many of the most frequent features. The other features are
 /// too rare for a sample to say anything about them.
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
-/// The number of values in the sample from which the distributions are taken.
+/// The number of values in the largest sample of the rows.
 constexpr std::uint64_t kSampleValues = 2'000'000;
 /// Each sampled row has about 40 bytes of overhead, so it is counted as at least this many values.
 constexpr std::uint64_t kMinValuesPerSampledRow = 8;
@@ -527,7 +527,7 @@ SampleWeightSums sum_sample_weights(const RowSelection& rows, unsigned threads) 
 
 /// Returns how many of the rows of `summary` to sample. They are the fraction `share` of the data,
 /// and get that fraction of a fixed budget of values.
-std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share) {
+std::uint64_t choose_sample_row_count(const ColumnSummary& summary, double share) {
   constexpr std::uint64_t kMinSampleRows = 1024;  // A mean's standard error is then σ/32.
 
   const std::uint64_t width = summary.features.size();
@@ -537,6 +537,15 @@ std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share
 
   const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / values_per_row;
   return std::min(summary.rows, std::max(kMinSampleRows, wanted));
+}
+
+/// Returns how many rows to survey for the distributions of the features, which takes far longer
+/// per value than any other use of a sample. A quarter of the budget suffices for short rows.
+std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share) {
+  constexpr double kEnoughRows = 16'384;  // A mean's standard error is then σ/128.
+  const auto enough_rows = static_cast<std::uint64_t>(share * kEnoughRows);
+  return std::clamp(enough_rows, choose_sample_row_count(summary, share / 4),
+                    choose_sample_row_count(summary, share));
 }
 
 }  // namespace
@@ -599,9 +608,10 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
 
   // The distributions of the values come from a sample.
   summary.sampled_rows = choose_survey_row_count(summary, share);
-  const std::vector<SampledRow> sample = sampler.draw(summary.sampled_rows, threads);
-  survey_sample(sampler, sample, threads, summary);
-  if (visit_sample) visit_sample(sample, summary);
+  survey_sample(sampler, sampler.draw(summary.sampled_rows, threads), threads, summary);
+  if (visit_sample) {
+    visit_sample(sampler.draw(choose_sample_row_count(summary, share), threads), summary);
+  }
   return summary;
 }
 
