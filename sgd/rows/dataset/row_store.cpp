@@ -22,6 +22,10 @@ namespace {
 constexpr std::size_t kSlabBytes = 1 << 20;
 constexpr std::size_t kMaxSlabPartBytes = kSlabBytes / 16;
 
+/// Input rows of up to this multiple of the memory limit spill only their excess. Larger inputs
+/// gain more from leaving the memory to the page cache.
+constexpr double kMaxPartialSpill = 2.0;
+
 std::size_t round_down_to_pages(std::size_t bytes) {
   return bytes - bytes % static_cast<std::size_t>(getpagesize());
 }
@@ -337,7 +341,7 @@ void RowStore::extrapolate(double fraction) {
   if (bytes < kMinMemoryShare * memory_bytes_) return;
 
   expected_bytes_ = static_cast<std::uint64_t>(bytes / fraction);
-  expect(expected_bytes_);
+  if (bytes / fraction > kMaxPartialSpill * memory_bytes_) expect(expected_bytes_);
 }
 
 /// Counts `bytes` more bytes, and returns true if they belong into memory.
@@ -404,6 +408,10 @@ void RowStore::keep(RowBatch& batch) {
 void RowStore::complete_spill(std::span<RowBatch> batches) {
   if (!limits().has_disk) return;
   expected_bytes_ = 0;  // All rows have been read, so the estimate is obsolete.
+
+  const bool is_excess_small =
+      static_cast<double>(allocated_bytes_) <= kMaxPartialSpill * memory_bytes_;
+  if (is_excess_small && !arena_->is_contended()) return;
   for (RowBatch& batch : batches) {
     if (has_spilled_ && !is_disk_full_ && !batch.is_spilled) keep(batch);
   }

@@ -131,8 +131,9 @@ class RowStore {
   /// Declares that the total size will be about `bytes`. If that exceeds the memory limit, the
   /// store spills immediately.
   void expect(std::uint64_t bytes);
-  /// Estimates the total size and passes it to expect(). `fraction` is the fraction of all rows
-  /// that have been stored so far. The estimate is also passed to the SpillHandler.
+  /// Estimates the total size, and spills immediately if that is far above the memory limit.
+  /// `fraction` is the fraction of all rows that have been stored so far. The estimate is also
+  /// passed to the SpillHandler.
   void extrapolate(double fraction);
 
   /// Returns an uninitialized block. Throws std::bad_alloc, or std::system_error on a full disk.
@@ -144,9 +145,9 @@ class RowStore {
   }
   /// Moves all arrays of `batch` into this store. Throws the same exceptions as allocate().
   void keep(RowBatch& batch);
-  /// If this store has spilled, moves any `batches` that are still in memory to the temporary
-  /// files, which frees memory for the model and the page cache. Throws the same exceptions as
-  /// allocate().
+  /// If this store is far above its memory limit, or other processes need the memory, moves any
+  /// `batches` that are still in memory to the temporary files. That frees memory for the page
+  /// cache. Throws the same exceptions as allocate().
   void complete_spill(std::span<RowBatch> batches);
 
   /// Returns true if there was no room for some rows either in memory or on disk; see

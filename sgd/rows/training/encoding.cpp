@@ -336,6 +336,12 @@ std::vector<std::size_t> divide_into_runs(const Batches& batches, std::size_t co
   return starts;
 }
 
+/// Returns true if runs of `bytes` bytes exceed the memory by so little that keeping some of them
+/// there saves a good part of the writing to disk.
+bool should_keep_first_runs(std::uint64_t bytes, const StorageLimits& limits) {
+  return limits.has_disk && bytes > limits.memory_bytes && bytes / 2 <= limits.memory_bytes;
+}
+
 /// One call of encode_rows().
 class InputEncoder {
  public:
@@ -350,10 +356,9 @@ class InputEncoder {
   Result<EncodedRows> run() && {
     if (const auto listed = list_unseen(); !listed) return std::unexpected(listed.error());
 
-    const std::uint64_t bytes = kept_.estimate_bytes() + held_out_.estimate_bytes();
-    const SortPlan plan = plan_sort(bytes, store_.limits().memory_bytes, options_.threads);
-    scratch_.expect(bytes);
-    if (const auto written = write_runs(plan.count_pieces(bytes), plan); !written) {
+    const SortPlan plan = plan_sort(bytes_, store_.limits().memory_bytes, options_.threads);
+    if (!keeps_first_runs_) scratch_.expect(bytes_);
+    if (const auto written = write_runs(plan.count_pieces(bytes_), plan); !written) {
       return std::unexpected(written.error());
     }
 
@@ -438,10 +443,15 @@ class InputEncoder {
   std::vector<std::uint32_t> centred_;  ///< The indices of the features that have a mean.
   std::vector<float> unseen_;
 
-  /// The runs are freed as the result grows, so they may take as much memory as the result.
-  RowStore scratch_ = store_.share(/*fraction=*/1);
   SelectionEncoder kept_{kept_rows_, encoding_, options_};
   SelectionEncoder held_out_{held_out_rows_, encoding_, held_out_options_};
+
+  const std::uint64_t bytes_ = kept_.estimate_bytes() + held_out_.estimate_bytes();
+  const bool keeps_first_runs_ = should_keep_first_runs(bytes_, store_.limits());
+  /// The runs are freed as the result grows, so they may take as much memory as the result. If only
+  /// the first runs stay in memory, they leave a third for the input and for the page cache.
+  RowStore scratch_ =
+      store_.limit_to(keeps_first_runs_ ? store_.limits().memory_bytes / 3 * 2 : UINT64_MAX);
 };
 
 }  // namespace

@@ -188,17 +188,20 @@ BOOST_AUTO_TEST_CASE(result_does_not_depend_on_batches_threads_or_memory, *expen
   }
 }
 
-BOOST_AUTO_TEST_CASE(rows_of_an_unknown_size_leave_the_memory_if_not_all_fit) {
+BOOST_AUTO_TEST_CASE(rows_of_an_unknown_size_leave_the_memory_unless_most_of_them_fit) {
   const Batches resident = valid(read_batches("synth:rcv1?n=5000"));
   const std::uint64_t bytes = count_resident_bytes(resident);
   BOOST_TEST_REQUIRE(resident.size() > 1U);
 
-  const Batches spilled =
-      valid(read_batches("synth:rcv1?n=5000", {.hashes_rows = true},
-                         {.memory_bytes = bytes - 1, .create_file = create_anonymous_file}));
-  BOOST_TEST(count_resident_bytes(spilled) == 0U);
-  BOOST_TEST(equal_contents(join_rows(RowSelection(spilled)), join_rows(RowSelection(resident))));
-  BOOST_TEST(compute_fingerprint(spilled, 1) == compute_fingerprint(resident, 1));
+  for (const std::uint64_t memory : {bytes / 2 - 1, bytes - 1}) {
+    const Batches spilled =
+        valid(read_batches("synth:rcv1?n=5000", {.hashes_rows = true},
+                           {.memory_bytes = memory, .create_file = create_anonymous_file}));
+    BOOST_TEST(count_resident_bytes(spilled) <= memory);
+    BOOST_TEST((count_resident_bytes(spilled) > 0) == (memory > bytes / 2));
+    BOOST_TEST(equal_contents(join_rows(RowSelection(spilled)), join_rows(RowSelection(resident))));
+    BOOST_TEST(compute_fingerprint(spilled, 1) == compute_fingerprint(resident, 1));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(full_disk_is_an_error) {
