@@ -19,6 +19,7 @@
 #include "sgd/refinement/methods/laplace_prior.hpp"
 #include "sgd/refinement/methods/temperature.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/refinement/passes/tall_problem.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -133,6 +134,22 @@ Eigen::MatrixXd unpack_hessian_head(const PassSums& totals, std::size_t columns,
     }
   }
   return head;
+}
+
+/// Returns true if only a large number of copies could change the choice of λ. Sample weights may
+/// be counts, which a sample of the rows cannot establish.
+bool may_sample_census(const Problem& problem) {
+  return is_tall(problem.size) && problem.mean_weight == 1.0 && !problem.sampling.is_downsampled;
+}
+
+/// Returns true if the census of a `sample` shows at most about four copies of each row. If a row
+/// has k copies, a sixteenth of the rows has about 1 + (k − 1)/32 copies of each of its rows.
+/// Test: test_a_tall_file_of_copies_gets_the_penalty_of_its_distinct_rows.
+bool has_few_copies(const Census& sample, const ProblemSize& size) {
+  constexpr double kMaxSampledCopies = 1.1;
+  const auto sampled_rows = static_cast<double>(count_census_sample_rows(size));
+  return !sample.has_frequencies &&
+         kMaxSampledCopies * sample.effective_sample_size >= sampled_rows;
 }
 
 }  // namespace
@@ -376,8 +393,15 @@ ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool 
 }
 
 Census MeanLoss::take_census() {
-  Census census = read_census(run_pass(PassKind::kCensus).scalars, size_);
+  const auto count_rows = [&](bool is_sampled) {
+    request_.is_second_sample = is_sampled;
+    return read_census(run_pass(PassKind::kCensus).scalars, size_);
+  };
   const auto rows = static_cast<double>(size_.rows);
+  const bool is_settled =
+      may_sample_census(problem_) && has_few_copies(count_rows(/*is_sampled=*/true), size_);
+  Census census =
+      is_settled ? Census{.effective_sample_size = rows} : count_rows(/*is_sampled=*/false);
 
   // The census may take whole sample weights for frequencies. But an exposure may have any unit,
   // and so does not count observations.

@@ -83,7 +83,9 @@ struct PassRequest {
   /// The direction vectors that a kCovariance pass multiplies by the covariance matrix. The shape
   /// is (features, directions).
   PassVector directions{};
-  bool is_second_sample = false;  ///< True to sample the last rows instead of the first rows.
+  /// True to sample the last rows instead of the first rows. A kCensus then covers only a sample,
+  /// and otherwise all rows; see tall_problem.hpp.
+  bool is_second_sample = false;
 };
 
 /// The result of a PassRequest on a set of rows. Each row is weighted by its sample weight divided

@@ -10,6 +10,7 @@
 #include "sgd/refinement/passes/block_accumulators.hpp"
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/refinement/passes/tall_problem.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -200,16 +201,16 @@ PassSums sum_rows(const PassRequest& request, const Problem& problem, const Trai
                   std::span<const RowSpan> spans, const PassResources& resources) {
   const ParallelPass pass(request, problem, rows, spans, resources);
   const ProblemSize& size = problem.size;
-  const auto sweep_all_rows = [&](Sweep sweep, std::size_t sum_count, std::size_t outputs) {
+  const auto sweep_all_rows = [&](Sweep sweep, std::size_t sum_count) {
     return pass.run(sweep, {.sample_rows = size.rows,
                             .cost_per_row = size.cost_per_row(),
                             .sum_count = sum_count,
-                            .outputs = outputs});
+                            .outputs = size.outputs});
   };
 
   switch (request.kind) {
     case PassKind::kGradient:
-      return sweep_all_rows(Sweep::kGradient, size.parameters(), size.outputs);
+      return sweep_all_rows(Sweep::kGradient, size.parameters());
     case PassKind::kCurvature:
       return sum_hessian_parts(pass, request.hessian, size);
     case PassKind::kCovariance: {
@@ -221,9 +222,14 @@ PassSums sum_rows(const PassRequest& request, const Problem& problem, const Trai
                                            .outputs = entries / size.features});
     }
     case PassKind::kResiduals:
-      return sweep_all_rows(Sweep::kResiduals, ResidualLayout::kCount, size.outputs);
+      return sweep_all_rows(Sweep::kResiduals, ResidualLayout::kCount);
     case PassKind::kCensus:
-      return sweep_all_rows(Sweep::kCensus, count_census_sums(size), /*outputs=*/1);
+      return pass.run(
+          Sweep::kCensus,
+          {.sample_rows = request.is_second_sample ? count_census_sample_rows(size) : size.rows,
+           .cost_per_row = size.cost_per_row(),
+           .sum_count = count_census_sums(size),
+           .outputs = 1});
   }
   std::unreachable();
 }
