@@ -1,6 +1,7 @@
 #include "sgd/refinement/methods/diagonal_preconditioner.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <numeric>
 #include <utility>
 
@@ -16,6 +17,18 @@ double estimate_row_curvature(const MeanLoss& loss, const LossPoint& point) {
   return std::min(loss.row_factor(), std::max(kHessianDamping, kLossOverMean * point.loss));
 }
 
+/// Returns the root mean square of the nonzeros of the rows, each row weighted by its curvature.
+/// The Hessian's diagonal sums to mean(ℓ″·‖x‖²) over the weights, and to mean(ℓ″) over the
+/// intercepts. Returns 0 if no intercept has a curvature.
+double measure_typical_value(const LossHessian& hessian, const ProblemSize& size) {
+  const auto add = [](std::span<const float> entries) {
+    return vector_math::sum(entries.size(), [&](std::size_t i) { return double{entries[i]}; });
+  };
+  const double intercepts = add(hessian.diagonal.span().first(size.outputs));
+  const double weights = add(hessian.diagonal.span().subspan(size.outputs));
+  return intercepts > 0.0 ? std::sqrt(weights / intercepts / size.row_length()) : 0.0;
+}
+
 }  // namespace
 
 void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
@@ -25,6 +38,8 @@ void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
   damping_ = 0.0;
 
   if (!hessian_) measure_hessian(point);
+  parameters_ = point.parameters;
+  gradient_ = point.gradient;
 
   // Factorize the head for this L2 strength.
   l2_ = l2;
@@ -38,6 +53,15 @@ void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
 // Sets `hessian_`, in one pass.
 void DiagonalPreconditioner::measure_hessian(const LossPoint& point) {
   hessian_ = loss_.compute_hessian(point.parameters);
+
+  // The logistic curvature changes by a factor of up to e^d if a score moves by d. It is nearly 0
+  // for a row that is classified wrongly with confidence, so the rare features of that row would
+  // get huge steps. The limit for d is a heuristic.
+  if (limits_steps_) {
+    constexpr double kMaxScoreChange = 1.0;
+    inverse_max_step_ =
+        static_cast<float>(measure_typical_value(*hessian_, problem_.size) / kMaxScoreChange);
+  }
 
   // Give each intercept the curvature of one more row. The intercept of a class that only
   // validation rows have would otherwise take huge steps.
@@ -53,6 +77,7 @@ void DiagonalPreconditioner::measure_hessian(const LossPoint& point) {
 bool DiagonalPreconditioner::discard() {
   hessian_.reset();
   head_.reset();
+  parameters_ = gradient_ = {};
   return true;
 }
 
@@ -111,9 +136,10 @@ Eigen::VectorXd DiagonalPreconditioner::solve_head(std::span<const float> vector
 // totals of the `sum_count` sums to which `use` adds. For the weights j of a part,
 //
 //     centred_j  = vector_j − (mean of column j)·(the intercept's element of `vector`)
-//     divisors_j = curvature_j + l2 + damping
+//     divisors_j = curvature_j + l2 + damping + |g_j|/(the longest step)
 //
-// so that centred/divisors is that part of M⁻¹·vector.
+// so that centred/divisors is that part of M⁻¹·vector. g is the gradient of the objective, so the
+// last term vanishes at the minimum.
 template <class Use>
 std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float> vector,
                                                            std::size_t sum_count, const Use& use) {
@@ -131,7 +157,9 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
 
     const auto centred = part.of(vector.data()) - tiles.align(part).of(intercepts_.data()) *
                                                       part.of(hessian_->centres.data());
-    const auto divisors = part.of(diagonal()) + ridge;
+    const auto slopes = part.of(gradient_.view<float>().data()) +
+                        static_cast<float>(l2_) * part.of(parameters_.view<float>().data());
+    const auto divisors = part.of(diagonal()) + ridge + inverse_max_step_ * slopes.abs();
 
     // With an L1 term, `is_free_` is a mask with 0 for each weight that must not move.
     const bool are_all_free = is_free_ == nullptr;

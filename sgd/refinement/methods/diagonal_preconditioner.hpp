@@ -14,8 +14,10 @@ namespace hogwild::sgd {
 /// together. The columns of the tail are centred, which decouples them from the intercepts.
 class DiagonalPreconditioner final : public Preconditioner {
  public:
-  /// Both arguments must outlive this object.
-  DiagonalPreconditioner(const Problem& problem, MeanLoss& loss) : problem_(problem), loss_(loss) {}
+  /// `problem` and `loss` must outlive this object. If `limits_steps` is true, no weight of the
+  /// tail gets a step that is too long for the measured curvature to hold.
+  DiagonalPreconditioner(const Problem& problem, MeanLoss& loss, bool limits_steps = false)
+      : problem_(problem), loss_(loss), limits_steps_(limits_steps) {}
 
   void prepare(const LossPoint& point, double l2) override;
   bool discard() override;
@@ -42,8 +44,14 @@ class DiagonalPreconditioner final : public Preconditioner {
 
   const Problem& problem_;
   MeanLoss& loss_;
+  bool limits_steps_;
   // The measurements.
   std::optional<LossHessian> hessian_;
+  /// The reciprocal of the longest step of a weight in the tail, or 0 if there is no limit.
+  float inverse_max_step_ = 0.0F;
+  // The point of the last call of prepare().
+  PassVector parameters_;
+  PassVector gradient_;
   // The matrix.
   double l2_ = 0.0;
   double damping_ = 0.0;

@@ -79,7 +79,8 @@ SearchDirection& Fit::create_direction(CorrectionPairs pairs) {
       newton_.emplace(problem_, loss_, plan_.hessian, state_.l2);
       break;
     case Method::kDiagonalLbfgs:
-      lbfgs_ = make_lbfgs(std::make_unique<DiagonalPreconditioner>(problem_, loss_));
+      lbfgs_ = make_lbfgs(std::make_unique<DiagonalPreconditioner>(
+          problem_, loss_, /*limits_steps=*/is_rough_search(problem_, plan_)));
       break;
     case Method::kKroneckerLbfgs:
       lbfgs_ = make_lbfgs(std::make_unique<KroneckerPreconditioner>(problem_, loss_));

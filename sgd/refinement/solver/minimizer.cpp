@@ -9,6 +9,11 @@
 
 namespace hogwild::sgd {
 
+bool is_rough_search(const Problem& problem, const SolverPlan& plan) {
+  return plan.method == Method::kDiagonalLbfgs && plan.selection == L2Selection::kValidation &&
+         plan.fold_count == 1 && !plan.starts_from_zero && traits(problem.loss).has_probabilities();
+}
+
 Minimizer::Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& loss,
                      SearchDirection& direction, double l2, MinimizerState state)
     : problem_(problem),
@@ -56,7 +61,8 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     const bool is_first_step = descent.objectives.size() == 1;
     const bool is_step_forced = tolerance.forces_step && is_first_step;
     const double max_gap = is_step_forced ? kGapTolerance : tolerance.max_gap;
-    const double min_gain = is_step_forced ? kGapTolerance : tolerance.min_gain;
+    const double slack = measure_slack(tolerance);
+    const double min_gain = is_step_forced ? kGapTolerance : slack * tolerance.min_gain;
 
     // Stop if the optimality gap proves that the minimum is reached.
     const double relative_gap = gap() / scale();
@@ -68,7 +74,7 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     record_prediction(predicted_gain, descent);
 
     // Stop if that step is not worth a pass, or if no passes are left.
-    const bool is_near_minimum = has_levelled_off(descent, relative_gap);
+    const bool is_near_minimum = has_levelled_off(descent, relative_gap, slack);
     if (is_near_minimum && predicted_gain <= choose_min_gain(min_gain, relative_gap)) return true;
     if (loss_.passes() >= descent.first_pass + tolerance.max_passes) {
       return is_near_minimum && predicted_gain <= kInvisibleGain;
@@ -99,18 +105,34 @@ void Minimizer::record_prediction(double predicted_gain, Descent& descent) {
   if (has_jumped && problem_.size.is_dense()) state_.was_misled = true;
 }
 
+// Returns the factor by which the tolerances of gains are raised, which is at least 1.
+//
+// If a model nearly separates its rows, its objective can be a tenth of its loss on new rows. A
+// gain that is large for the objective then does not improve the predictions.
+// Test: test_a_model_that_separates_its_rows_takes_few_passes.
+double Minimizer::measure_slack(const Tolerance& tolerance) const {
+  if (!tolerance.best_validation_loss || !is_rough_search(problem_, plan_)) return 1.0;
+
+  // With these factors, both a trial (which forces a step) and the last steps end at a gain of
+  // 0.2 % of the validation loss. That share and the limit are heuristics.
+  constexpr double kMaxSlack = 32;
+  const double factor = tolerance.forces_step ? 0.5 : 2.0;
+  const double slack = factor * *tolerance.best_validation_loss / scale();
+  return slack > 1.0 ? std::min(slack, kMaxSlack) : 1.0;
+}
+
 // Returns true if a small predicted gain can be taken as a sign of convergence.
 //
 // Far from the minimum, L-BFGS may crawl for a hundred steps, whose predicted gains vary tenfold.
 // So the last third of the steps must have gained at most kNearGap too. If the error falls like
 // 1/steps², as it does on badly conditioned problems, that gain is about the error that remains.
 // Test: one_small_prediction_after_large_gains_does_not_end_the_descent.
-bool Minimizer::has_levelled_off(const Descent& descent, double relative_gap) const {
+bool Minimizer::has_levelled_off(const Descent& descent, double relative_gap, double slack) const {
   if (direction_.predicts_minimum() || relative_gap <= kNearGap) return true;
 
   const std::vector<double>& objectives = descent.objectives;
   const double recent_gain = (objectives[2 * objectives.size() / 3] - objectives.back()) / scale();
-  return missing_steps_ == 0 && recent_gain <= kNearGap;
+  return missing_steps_ == 0 && recent_gain <= slack * kNearGap;
 }
 
 // Returns the predicted gain at which the descent ends. That is `min_gain`, or less if L-BFGS may

@@ -6,6 +6,11 @@
 
 namespace hogwild::sgd {
 
+/// Returns true for the search for λ of a large, sparse logistic model. Such a model may nearly
+/// separate its rows, so it limits its steps, and measures its gains against the validation loss.
+/// A search with several folds, or from zero weights, must be more exact; see plan_lbfgs().
+[[nodiscard]] bool is_rough_search(const Problem& problem, const SolverPlan& plan);
+
 /// Minimizes F(x) = loss(x) + l2/2·‖w‖² + l1·‖w‖₁ by a line search method (Nocedal and Wright 2006,
 /// chapter 3). The parameters x are the intercepts and the weights w. Each iteration is
 ///
@@ -59,7 +64,9 @@ class Minimizer {
   bool descend(const Tolerance& tolerance, Descent& descent);
   void record_point(Descent& descent) const;
   void record_prediction(double predicted_gain, Descent& descent);
-  [[nodiscard]] bool has_levelled_off(const Descent& descent, double relative_gap) const;
+  [[nodiscard]] double measure_slack(const Tolerance& tolerance) const;
+  [[nodiscard]] bool has_levelled_off(const Descent& descent, double relative_gap,
+                                      double slack) const;
   [[nodiscard]] double choose_min_gain(double min_gain, double relative_gap) const;
   bool search_line(ProposedStep step);
   void accept_point(LossPoint next, bool was_predicted);

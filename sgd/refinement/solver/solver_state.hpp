@@ -73,7 +73,7 @@ struct SolverState {
   /// The best score factor for the chosen penalties; see temperature.hpp.
   double score_factor = 1.0;
   bool is_l2_at_bound = false;
-  std::vector<LambdaTrial> trials{};  ///< The trials of λ on the current fold.
+  std::vector<LambdaTrial> trials{};  ///< The trials of λ on the current or last fold.
   /// The best LambdaTrial::step found on each earlier fold. Empty folds are omitted.
   std::vector<double> best_step_by_fold{};
   MinimizerState minimizer{};

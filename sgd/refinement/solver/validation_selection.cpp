@@ -105,8 +105,6 @@ class FoldSearch {
     warm_start_at(best_step);
     fit_.state().score_factor = search.interpolate_score_factor();
     fit_.state().is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
-
-    trials_.clear();
     return best_step;
   }
 
@@ -281,6 +279,7 @@ void search_on_validation_rows(Fit& fit) {
     if (next.fold >= fold_count) break;
 
     // The present model was trained on the rows of the next fold, so start again from zero.
+    fit.state().trials.clear();
     fit.set_function(next);
     fit.direction().reset();
     fit.minimizer().move_to(fit.evaluate_zero_model());

@@ -1,0 +1,56 @@
+"""The solver must leave out the passes that cannot improve the predictions, and only those."""
+
+import pytest
+
+from support import trained
+
+np = pytest.importorskip("numpy")
+
+TALL_ROWS = 240_000
+
+
+def draw_measurements(rows, columns, noise):
+    """Returns correlated columns, and a target that is a linear function of them plus noise."""
+    random = np.random.default_rng(1)
+    x = (random.normal(size=(rows, columns)) + random.normal(size=(rows, 1))).astype("f4")
+    return x, x @ random.normal(size=columns) + random.normal(0, noise, rows)
+
+
+def train_on_arrays(swarm, x, y, *options):
+    np.save(swarm.directory / "x.npy", x)
+    np.save(swarm.directory / "y.npy", y)
+    return trained(f"{swarm.directory}/x.npy,{swarm.directory}/y.npy", "--threads", 1, "--seed", 1, *options)
+
+
+def test_a_tall_problem_stops_near_its_sampling_error(swarm):
+    x, y = draw_measurements(TALL_ROWS, 20, noise=2)
+    result = train_on_arrays(swarm, x, y)["result"]
+    exact = train_on_arrays(swarm, x, y, "--lambda", 0)["result"]
+    assert result["exact_passes"] <= 4
+    assert result["train_loss"] == pytest.approx(exact["train_loss"], rel=0.1 * 21 / TALL_ROWS)
+
+
+@pytest.mark.parametrize("copies", [20, 300])
+def test_a_tall_file_of_copies_gets_the_penalty_of_its_distinct_rows(swarm, copies):
+    x, y = draw_measurements(TALL_ROWS // copies, 20, noise=10)
+    distinct = train_on_arrays(swarm, x, y)
+    repeated = train_on_arrays(swarm, np.tile(x, (copies, 1)), np.tile(y, copies))
+    assert repeated["settings"]["lambda"] == pytest.approx(distinct["settings"]["lambda"], rel=0.2)
+
+
+def write_phrases(swarm, name, rows):
+    """Writes short texts of four topics. Half of the words belong to the topic of their text."""
+    random = np.random.default_rng(rows)
+    topics = random.integers(4, size=rows)
+    words = (3000 ** random.random((rows, 12))).astype(int)
+    is_topical = random.random(words.shape) < 0.5
+    words = np.where(is_topical, 3000 + 4 * words + topics[:, None], words)
+    lines = (f"topic{topic},{' '.join(f'w{word}' for word in row)}\n" for topic, row in zip(topics, words))
+    return swarm.write(name, ["label,text\n", *lines])
+
+
+def test_a_model_that_separates_its_rows_takes_few_passes(swarm):
+    train, test = write_phrases(swarm, "train.csv", 8000), write_phrases(swarm, "test.csv", 4000)
+    result = trained(train, "--test", test, "--ngrams", 2, "--threads", 1, "--seed", 2)["result"]
+    assert result["exact_passes"] <= 20
+    assert result["test_loss"] < 0.018
