@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/write.hpp>
 #include <boost/beast/core/read_size.hpp>
@@ -18,7 +19,11 @@ namespace {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
-namespace ssl = asio::ssl;
+
+/// The most bytes that are encrypted before they are sent. They stay in the processor's cache.
+constexpr std::size_t kMaxEncryptedBytes = 256U << 10U;
+/// The size of the largest TLS record, including its header and its authentication tag.
+constexpr std::size_t kMaxTlsRecordBytes = 17U << 10U;
 
 /// Returns true if `received`, which is not empty, may be a part of the last chunk of a body.
 ///
@@ -28,16 +33,6 @@ bool may_be_incomplete_last_chunk(const beast::flat_buffer& received) {
   constexpr std::size_t kLastChunkBytes = 5;
   return received.size() < kLastChunkBytes &&
          *static_cast<const char*>(received.data().data()) == '0';
-}
-
-/// Makes `session` accept only a certificate for `host`, which is an IP address or a DNS name.
-void expect_certificate_for(SSL* session, const std::string& host) {
-  X509_VERIFY_PARAM* const verify_params = SSL_get0_param(session);
-  const bool is_ip_address = X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) == 1;
-  if (is_ip_address) return;
-
-  X509_VERIFY_PARAM_set1_host(verify_params, host.c_str(), 0);
-  SSL_set_tlsext_host_name(session, host.c_str());  // Server Name Indication allows only names.
 }
 
 }  // namespace
@@ -60,33 +55,71 @@ Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoin
 }
 
 Connection::Operation Connection::handshake(asio::ssl::context& context, std::string host) {
-  SSL* const session = tls_.emplace(stream_, context).native_handle();
-  if (!host.empty()) expect_certificate_for(session, host);
+  tls_.emplace(context, host, stream_.get_executor());
+  co_return co_await run_tls([this] { return tls_->handshake(); }, /*wanted_bytes=*/0);
+}
 
-  const auto side =
-      SSL_is_server(session) == 1 ? ssl::stream_base::server : ssl::stream_base::client;
-  const auto [error] = co_await tls_->async_handshake(side, kAwait);
+std::string_view Connection::certificate_error() { return tls_->certificate_error(); }
+
+/// Repeats `step`, an operation of the TLS session, until it needs no further input. Sends what the
+/// step has produced, which after a failure is an alert. Each read from the socket has room for
+/// `wanted_bytes` of plaintext.
+Connection::Operation Connection::run_tls(std::function<Error()> step, std::size_t wanted_bytes) {
+  while (true) {
+    const Error result = step();
+    const bool needs_input = result == asio::error::would_block;
+
+    if (beast::flat_buffer& output = tls_->output(); output.size() > 0) {
+      const auto [error, count] = co_await asio::async_write(stream_, output.data(), kAwait);
+      output.clear();
+      if (error && (!result || needs_input)) co_return error;
+    }
+    if (!needs_input) co_return result;
+
+    beast::flat_buffer& input = tls_->input();
+    const std::size_t room = std::max(wanted_bytes + kMaxTlsRecordBytes, input.capacity());
+    const auto [error, count] = co_await stream_.async_read_some(input.prepare(room), kAwait);
+    input.commit(count);
+    if (error == asio::error::eof) {
+      tls_->end_input();  // The session decides whether the peer has ended it properly.
+    } else if (error) {
+      co_return error;
+    }
+  }
+}
+
+Connection::Operation Connection::write_tls(std::string_view first, std::string_view second) {
+  const auto encrypt_some = [&] {
+    Error error;
+    for (std::string_view* rest : {&first, &second}) {
+      const std::string_view piece = rest->substr(0, kMaxEncryptedBytes);
+      rest->remove_prefix(piece.size());
+      error = tls_->encrypt(piece);
+      if (error || !rest->empty()) break;
+    }
+    // Only a renegotiation would need input here. The piece cannot be encrypted again.
+    return error == asio::error::would_block ? asio::error::operation_not_supported : error;
+  };
+
+  Error error;
+  while (!error && first.size() + second.size() > 0) {
+    error = co_await run_tls(encrypt_some, /*wanted_bytes=*/0);
+  }
   co_return error;
 }
 
-std::string_view Connection::certificate_error() {
-  const long verify_result = SSL_get_verify_result(tls_->native_handle());
-  return verify_result == X509_V_OK ? "" : X509_verify_cert_error_string(verify_result);
-}
-
 Connection::Operation Connection::write(std::string_view first, std::string_view second) {
+  if (tls_) co_return co_await write_tls(first, second);
+
   const std::array<asio::const_buffer, 2> buffers{asio::buffer(first), asio::buffer(second)};
-  auto writing = tls_ ? asio::async_write(*tls_, buffers, kAwait)
-                      : asio::async_write(stream_, buffers, kAwait);
-  const auto [error, count] = co_await std::move(writing);
+  const auto [error, count] = co_await asio::async_write(stream_, buffers, kAwait);
   co_return error;
 }
 
 Connection::Operation Connection::read_some(std::size_t max_bytes) {
-  const auto free_space = buffer.prepare(max_bytes);
-  auto reading = tls_ ? tls_->async_read_some(free_space, kAwait)
-                      : stream_.async_read_some(free_space, kAwait);
-  const auto [error, count] = co_await std::move(reading);
+  if (tls_) co_return co_await run_tls([&] { return tls_->decrypt(buffer, max_bytes); }, max_bytes);
+
+  const auto [error, count] = co_await stream_.async_read_some(buffer.prepare(max_bytes), kAwait);
   buffer.commit(count);
   co_return error;
 }
@@ -127,7 +160,7 @@ template Connection::Operation Connection::read_some(beast::http::basic_parser<t
 template Connection::Operation Connection::read_some(beast::http::basic_parser<false>&);
 
 Connection::Operation Connection::shutdown_write() {
-  if (tls_) co_await tls_->async_shutdown(kAwait);
+  if (tls_) co_await run_tls([this] { return tls_->shutdown(); }, /*wanted_bytes=*/0);
   tls_.reset();
   Error error;
   socket().shutdown(asio::ip::tcp::socket::shutdown_send, error);

@@ -12,13 +12,12 @@
 //   page/    the web page of a node, which is embedded in the program
 //
 // The files at this level are shared by the server and the clients: Connection (this file) is a
-// TCP connection with optional TLS and timeouts, tls_context.hpp loads certificates, body.hpp
-// defines message bodies, url.hpp parses addresses and URLs, and resolver.hpp resolves host names.
-// I/O uses Asio coroutines, and Beast parses the messages.
+// TCP connection with optional TLS and timeouts, tls_session.hpp encrypts, tls_context.hpp loads
+// certificates, body.hpp defines message bodies, url.hpp parses addresses and URLs, and
+// resolver.hpp resolves host names. I/O uses Asio coroutines, and Beast parses the messages.
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ssl/context.hpp>
-#include <boost/asio/ssl/stream.hpp>
 #include <boost/beast/core/file_posix.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/core/tcp_stream.hpp>
@@ -34,6 +33,7 @@
 
 #include "http/body.hpp"
 #include "http/tls_context.hpp"
+#include "http/tls_session.hpp"
 #include "http/util/format.hpp"
 
 namespace hogwild::http {
@@ -46,7 +46,8 @@ using Clock = std::chrono::steady_clock;
 /// Call set_timeout() before each phase of a request. When the timeout expires, the socket is
 /// closed and the pending operation fails with beast::error::timeout.
 ///
-/// Thread safety: use it only on the thread that runs the socket's executor.
+/// Thread safety: use it only on the thread that runs the socket's executor, and for one operation
+/// at a time.
 class Connection {
  public:
   using Error = boost::system::error_code;
@@ -90,8 +91,11 @@ class Connection {
   std::function<Duration()> time_left = Duration::max;
 
  private:
+  Operation run_tls(std::function<Error()> step, std::size_t wanted_bytes);
+  Operation write_tls(std::string_view first, std::string_view second);
+
   boost::beast::tcp_stream stream_;
-  std::optional<boost::asio::ssl::stream<boost::beast::tcp_stream&>> tls_;
+  std::optional<TlsSession> tls_;
 };
 
 /// Returns a human-readable message for a connection error.
