@@ -305,7 +305,9 @@ void Worker::merge_scalars() {
     remainder.errors += stats_.errors[c];
     merge_scalar(SumsLayout::loss_cell(c), kLossUnit, remainder.loss);
     merge_scalar(SumsLayout::errors_cell(c), 1.0, remainder.errors);
-    merge_norm_and_bias(c, stats_.squared_gradients[c] / design_effect_);
+
+    // The warm-up must not slow down the growth of G, which would lengthen the steps again.
+    merge_norm_and_bias(c, stats_.squared_gradients[c] / (design_effect_ * warm_up_ * warm_up_));
   }
   clear_stats();
 }
@@ -402,7 +404,9 @@ float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
   constexpr double kCurvatureDivisor = 16.0;
   const double damping = gradient_norm * gradient_norm / kCurvatureDivisor;
-  return static_cast<float>(1.0 / (1.0 + gradient_norm + damping));
+
+  // The intercept is exempt from the warm-up, because its later steps are too short to catch up.
+  return static_cast<float>(1.0 / (1.0 + gradient_norm + damping) / warm_up_);
 }
 
 // The measured look-ahead changes all the time, and each change rescales the whole local model. So
@@ -443,7 +447,11 @@ void Worker::open_window() {
         kMaxGradient * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
   }
 
-  schedule_decay();
+  // The warm-up ends long before the final decay begins, and scales the gradients in the same way.
+  warm_up_ = choose_warm_up(updates);
+  params_.decay = warm_up_;
+  params_.decay_decrement = 0.0;
+  if (warm_up_ == 1.0) schedule_decay();
 
   // Each output's step sizes depend on its gradient norm G. The weights use it through ρ = G/d.
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
@@ -454,6 +462,36 @@ void Worker::open_window() {
   }
 }
 
+// Returns the number of rows by which the run advances for each row of this node.
+float Worker::estimate_pace() const {
+  return std::min(node_lookahead_,
+                  context_.control.max_progress_lookahead.load(std::memory_order_relaxed));
+}
+
+// Returns the factor, at most 1, that shortens the steps of a large cluster after its first
+// `updates` rows.
+//
+// A step is proportional to s/G for s workers, and G grows only with √updates. The first steps of
+// 100 workers would thus be 100 times as long as those of one. Each worker's model would jump far
+// beyond the optimum of every row, and its gradients would be mostly noise. The factor
+// √(updates/T), with T = (4·s)², holds s/G at a safe level until G has grown.
+// Source: the gradual warm-up for large batches (Goyal et al. 2017).
+double Worker::choose_warm_up(double updates) const {
+  // Both values were found by trial, with 16 to 300 workers on clicks, texts and a table.
+  constexpr double kSafeWorkers = 8;
+  constexpr double kRootUpdatesPerWorker = 4;
+
+  // The workers of one node see each other's gradients soon. A regression has a larger δ instead.
+  const double pace = estimate_pace();
+  const double excess_workers = pace * context_.workers - kSafeWorkers;
+  if (pace <= 1 || excess_workers <= 0 || is_regression(context_.rule.loss)) return 1.0;
+
+  // A short run keeps half of its updates for full steps.
+  double length = std::pow(kRootUpdatesPerWorker * excess_workers, 2);
+  if (context_.rule.total_updates > 0) length = std::min(length, context_.rule.total_updates / 2);
+  return std::clamp(std::sqrt(updates / length), WindowParams::kMinDecay, 1.0);
+}
+
 // Decays the gradients linearly over the last updates of a run of known length: decay = remaining
 // updates / decay_updates(). WindowParams::decay_after() caps that ratio at 1.
 void Worker::schedule_decay() {
@@ -462,10 +500,8 @@ void Worker::schedule_decay() {
 
   // For each row of this node, the run advances by `pace` rows. Repeated work does not count as
   // progress.
-  const WorkerControl& control = context_.control;
-  const std::uint64_t repeated = control.repeated_updates.load(std::memory_order_relaxed);
-  const float pace =
-      std::min(node_lookahead_, control.max_progress_lookahead.load(std::memory_order_relaxed));
+  const std::uint64_t repeated = context_.control.repeated_updates.load(std::memory_order_relaxed);
+  const float pace = estimate_pace();
   const double progress =
       estimate_scalar(SumsLayout::kUpdatesCell, std::min(pace, factors_.cluster_lookahead)) -
       static_cast<double>(repeated);

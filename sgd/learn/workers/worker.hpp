@@ -170,7 +170,9 @@ class Worker {
   void merge_scalar(std::uint32_t cell, double unit, double& amount);
   void clear_stats();
   void open_window();
+  [[nodiscard]] float estimate_pace() const;
   void schedule_decay();
+  [[nodiscard]] double choose_warm_up(double updates) const;
   [[nodiscard]] bool is_synchronous() const { return context_.barrier != nullptr; }
   [[nodiscard]] bool has_overflowed() const;
   void report_overflow();
@@ -193,6 +195,7 @@ class Worker {
   WindowStats stats_;
   std::vector<Remainders> remainders_;
   double discount_remainder_ = 0.0;
+  double warm_up_ = 1.0;  ///< The factor of this window's steps; see choose_warm_up().
   // May be read by any thread, with relaxed ordering.
   std::atomic<std::uint64_t> nonzeros_{0};
 };

@@ -84,6 +84,38 @@ BOOST_AUTO_TEST_CASE(many_nodes_find_the_intercept_of_a_rare_class_wherever_they
   BOOST_TEST(together < 1.5 * alone);
 }
 
+// Each row has one of eight categories in each of 16 fields. Without a warm-up, the first rows have
+// a mean loss near 10, and give a model that is worse than the best constant.
+BOOST_AUTO_TEST_CASE(the_first_steps_of_a_hundred_nodes_do_not_overshoot) {
+  constexpr std::uint32_t kRows = 25'600;
+  constexpr double kConstantLoss = 0.63;  // A third of the rows are positive.
+  std::vector<Entries> rows(kRows);
+  std::vector<float> targets;
+  std::mt19937 random(7);
+  for (Entries& row : rows) {
+    for (std::uint32_t field = 0; field < 16; ++field) {
+      row.emplace_back(8 * field + random() % 8, 0.25F);
+    }
+    const bool is_positive = row[0].first % 2 + row[1].first % 2 + random() % 3 > 2;
+    targets.push_back(is_positive ? 1.0F : -1.0F);
+  }
+  const TrainingSet set = make_training_set(rows, std::move(targets), 16 * 8);
+
+  const auto train = [&](std::size_t count) {
+    LockstepCluster cluster(set, {.rows_per_tick = nodes(count, 256),
+                                  .loss = Loss::kLogistic,
+                                  .has_bias = true,
+                                  .epochs = 10});
+    cluster.train_and_settle(kRows);
+    const auto loss_units = cluster.sums(0).snapshot().scalars[SumsLayout::loss_cell(0)];
+    BOOST_TEST(static_cast<double>(loss_units) * kLossUnit / kRows < 1.0);
+    BOOST_TEST(cluster.compute_objective(0) < kConstantLoss);
+    cluster.train_and_settle(10 * kRows);
+    return cluster.compute_objective(0);
+  };
+  BOOST_TEST(train(100) < 1.01 * train(1));
+}
+
 // Each run starts at a different row.
 BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_four_nodes_is_near_the_median) {
   const std::uint64_t rows = unbalanced_set().rows.row_count();
