@@ -125,6 +125,26 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_refinement_or_else_mor
   BOOST_TEST(complete(with_rows(spec, 10'000'000), 10'000'000'000).epochs == 5.0);
 }
 
+BOOST_AUTO_TEST_CASE(a_cluster_shortens_sgd_on_sparse_rows_only_before_a_refinement) {
+  const auto find_epochs = [](RunSpec spec, std::size_t members) {
+    spec.initial_members.resize(members);
+    return complete(with_rows(spec, 10'000'000), 200'000'000).epochs;
+  };
+  RunSpec clicks = make_spec(50'000, 20.0);
+  BOOST_TEST(find_epochs(clicks, 1) == 1.0);
+  BOOST_TEST(find_epochs(clicks, 8) == 0.13);
+  BOOST_TEST(find_epochs(clicks, 32) == 0.032);
+  BOOST_TEST(find_epochs(clicks, 1'000) == 0.2);  // Each member still gets 2,000 rows.
+  BOOST_TEST(find_epochs(make_spec(2'000'000, 20.0), 32) == 1.0);
+  BOOST_TEST(find_epochs(make_table(20), 32) == 1.0);
+
+  clicks.settings.solver = SolverKind::kSgd;
+  BOOST_TEST(find_epochs(clicks, 32) == find_epochs(clicks, 1));
+  clicks.settings.solver = SolverKind::kAuto;
+  clicks.settings.epochs = 2;
+  BOOST_TEST(find_epochs(clicks, 32) == 2.0);
+}
+
 BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_refinement) {
   const auto set_all = [](RunSettings& s) {
     s.epochs = s.max_time_s = s.min_loss = 3;
