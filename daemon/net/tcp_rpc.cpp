@@ -425,9 +425,12 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   /// frame ends the body.
   asio::awaitable<void> send_body() {
     connection_.clear_timeout();
-    while (!error_ && !rpc_stream_.lock()->has_body()) co_await pause();
-
     while (!error_) {
+      if (!rpc_stream_.lock()->has_next_chunk()) {
+        co_await pause();
+        continue;
+      }
+
       const sgd::Bytes chunk = rpc_stream_.lock()->next_chunk(steady_clock::now());
       if (chunk.empty()) break;
       const auto turn = shared_->reserve_turn(chunk.size());

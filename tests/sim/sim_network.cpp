@@ -326,7 +326,7 @@ void SimCluster::move_bodies(const std::shared_ptr<TcpRequest>& rpc) {
 void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& from, std::size_t to) {
   constexpr std::size_t kWindowChunks = 8;
   const auto rpc_stream = from.rpc_stream.lock();
-  while (!from.has_sent_all && can_run(from.node) && rpc_stream->has_body() &&
+  while (!from.has_sent_all && can_run(from.node) && rpc_stream->has_next_chunk() &&
          from.in_flight.size() < kWindowChunks) {
     Bytes chunk = rpc_stream->next_chunk(now());
     trace(chunk);

@@ -20,6 +20,12 @@ void RpcStream::send(Body body, std::uint64_t offset) {
   wake_transport_();
 }
 
+void RpcStream::limit_sending(std::uint64_t bytes) {
+  const bool has_grown = bytes > send_limit_;
+  send_limit_ = bytes;
+  if (has_grown) wake_transport_();
+}
+
 void RpcStream::set_capacity(std::uint64_t bytes, Instant now) {
   // A sender that this end holds back has not stalled.
   if (!has_room()) active_at_ = now;

@@ -47,6 +47,9 @@ class RpcStream {
   // ── For the protocol ──
   /// Sends `body`, starting at `offset`. REQUIRES: !has_body().
   void send(Body body, std::uint64_t offset = 0);
+  /// Lets the transport send only the first `bytes` of the body, because the rest is not known yet.
+  /// The body then cannot end. kMaxCapacity lifts the limit.
+  void limit_sending(std::uint64_t bytes);
   /// Sets the buffer capacity, which is initially 0. The transport reads until more than `bytes`
   /// bytes are waiting for take_chunks().
   void set_capacity(std::uint64_t bytes, Instant now);
@@ -62,11 +65,12 @@ class RpcStream {
   [[nodiscard]] Instant active_at() const { return active_at_; }
 
   // ── For the transport ──
-  /// Calls `wake` when has_body() or has_room() may have become true, and on destruction.
+  /// Calls `wake` when has_next_chunk() or has_room() may have become true, and on destruction.
   void attach(std::function<void()> wake) { wake_transport_ = std::move(wake); }
   [[nodiscard]] bool has_body() const { return body_ != nullptr; }
+  [[nodiscard]] bool has_next_chunk() const { return has_body() && offset_ < send_limit_; }
   [[nodiscard]] bool has_room() const { return buffered_bytes_ <= capacity_; }
-  /// Returns the next chunk to send. The last chunk is empty. REQUIRES: has_body().
+  /// Returns the next chunk to send. The last chunk is empty. REQUIRES: has_next_chunk().
   [[nodiscard]] Bytes next_chunk(Instant now);
   /// Stores a received chunk, which the other endpoint obtained from next_chunk(). An empty chunk
   /// marks the end of the body.
@@ -80,6 +84,7 @@ class RpcStream {
   Body body_;
   std::uint64_t offset_ = 0;           ///< The position of the next chunk in `body_`.
   std::span<const std::byte> unsent_;  ///< The unsent part of the last span returned by `body_`.
+  std::uint64_t send_limit_ = kMaxCapacity;
   std::vector<Bytes> chunks_;
   std::uint64_t buffered_bytes_ = 0;  ///< The total size of `chunks_`.
   std::uint64_t capacity_ = 0;

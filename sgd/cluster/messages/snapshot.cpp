@@ -12,6 +12,18 @@ namespace {
 constexpr std::size_t kMaxMemberNameBytes = 63;
 constexpr double kMaxRunSeconds = 1e9;  // about 30 years
 
+/// Returns true if a snapshot of `replica` may leave out its gradient sums, because they are all 0.
+/// That saves a large part of the first snapshot, which every member of a new run downloads.
+bool may_omit_sums(const ReplicaSnapshot& replica, const RunSpec& spec) {
+  constexpr std::size_t kMinOmittedSums = 1U << 16U;
+  // The message has four bytes per feature, so this limits what a forged message can allocate.
+  constexpr std::size_t kMaxSumsPerFeature = 32;
+  const SumsLayout layout = spec.layout();
+  return replica.applied_hash == 0 && replica.digest == 0 &&
+         layout.sum_count() >= kMinOmittedSums &&
+         layout.sum_count() <= kMaxSumsPerFeature * layout.features();
+}
+
 }  // namespace
 
 std::uint64_t FinalRecord::id() const {
@@ -63,19 +75,21 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec,
   codec.check([&] { return record.run == spec.id && !record.history.empty(); });
 }
 
-/// Encodes or decodes the replicated `sums`, and checks them against their `digest`.
-static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest) {
+/// Encodes or decodes the replicated `sums`, and checks them against their `digest`. If
+/// `omits_sums`, only the scalars are sent, and the gradient sums are 0.
+static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest,
+                 bool omits_sums) {
   codec.raw(sums.scalars, spec.layout().scalar_count());
 
   // With room for the padding, SharedSums::install() can adopt the vector without a copy.
   const std::size_t count = spec.layout().sum_count();
-  codec.expect(count * sizeof(std::int32_t));
+  if (!omits_sums) codec.expect(count * sizeof(std::int32_t));
   if (codec.is_reading() && codec.ok()) {
     reserve_large(sums.sums, spec.layout().padded_sum_count());
     sums.sums.resize(count);
   }
   codec.check([&] { return sums.sums.size() == count; });
-  codec.elements(std::span(sums.sums));
+  if (!omits_sums) codec.elements(std::span(sums.sums));
 
   codec.check(
       [&] { return compute_digest(sums) == digest && sums.updates() <= ByteReader::kMaxCounter; });
@@ -93,12 +107,15 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   });
 }
 
-/// Encodes or decodes `state`, except for the sums of its replica.
-static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
+/// Encodes or decodes `state`, except for the sums of its replica. Sets `omits_sums` to whether the
+/// snapshot leaves these out.
+static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec, bool* omits_sums) {
   codec.fixed(state.elapsed_s, state.paused_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
-  codec.flags(state.stop, state.final_record, state.commit);
+  *omits_sums = may_omit_sums(state.replica, spec);
+  codec.flags(state.stop, state.final_record, state.commit, *omits_sums);
+  codec.check([&] { return !*omits_sums || may_omit_sums(state.replica, spec); });
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
 
@@ -175,9 +192,10 @@ void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const Red
 
 void code(Codec& codec, Snapshot& snapshot) {
   code(codec, snapshot.spec);
-  if (codec.ok()) code(codec, snapshot.state, snapshot.spec);
+  bool omits_sums = false;
+  if (codec.ok()) code(codec, snapshot.state, snapshot.spec, &omits_sums);
   ReplicaSnapshot& replica = snapshot.state.replica;
-  if (codec.ok()) code(codec, replica.sums, snapshot.spec, replica.digest);
+  if (codec.ok()) code(codec, replica.sums, snapshot.spec, replica.digest, omits_sums);
 }
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
@@ -195,8 +213,9 @@ Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const Sum
       sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()) +
       spec.feature_names->size_bytes());
 
-  if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
-      !encode_into(bytes, sums, spec, state.replica.digest)) {
+  bool omits_sums = false;
+  if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec, &omits_sums) ||
+      !encode_into(bytes, sums, spec, state.replica.digest, omits_sums)) {
     return {};
   }
   return bytes;

@@ -85,6 +85,7 @@ struct ReduceCollector::Reduction {
   struct Activity {
     Instant active_at;                        ///< The last sign that the member works.
     std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
+    std::optional<Instant> summing_since{};   ///< The first heartbeat that showed it summing.
   };
 
   TreeSum sum;
@@ -96,6 +97,8 @@ struct ReduceCollector::Reduction {
   std::size_t started_branches = 0;
   /// The time in which half of the branches were computed, or for which a bypassed one was awaited.
   std::optional<std::chrono::nanoseconds> usual_time{};
+  /// The time until a branch was computed, and at most half of the members were still summing.
+  std::optional<std::chrono::nanoseconds> majority_time{};
   Instant next_bypass_at{};
   std::vector<ShareTime> bypassed{};  ///< The time that each bypassed member had taken until then.
   std::map<PeerId, Instant> first_failure_at{};
@@ -241,7 +244,7 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
   const bool is_reading = sum.request()->kind == ReduceKind::kReading;
   std::vector<Share> shares = is_reading ? take_batches(idle, readers.size()) : take_shares(idle);
 
-  // Some members are given their own branch. The others are divided into kTreeDegree subtrees.
+  // Some members are given their own branch. The others are divided into subtrees.
   std::vector<Subtree> subtrees;
   std::vector<Share> relayed;
   for (Share& share : shares) {
@@ -255,7 +258,8 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
       relayed.push_back(std::move(share));
     }
   }
-  std::ranges::move(split_into_subtrees(relayed, kTreeDegree), std::back_inserter(subtrees));
+  const std::size_t children = count_children(format_, /*is_root=*/true);
+  std::ranges::move(split_into_subtrees(relayed, children), std::back_inserter(subtrees));
 
   for (Subtree& subtree : subtrees) sum.add(start_branch(std::move(subtree), now, out));
   reduction_->started_branches += subtrees.size();
@@ -344,8 +348,10 @@ std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
 /// Starts the work on `shares`: by a request to their first member, or locally if that is this
 /// member.
 Branch ReduceCollector::start_branch(Subtree shares, Instant now, RunOutbox& out) {
-  TreeSum& sum = reduction_->sum;
-  if (shares.front().member != local_.id()) return sum.connect(std::move(shares), now, out);
+  const TreeSum& sum = reduction_->sum;
+  if (shares.front().member != local_.id()) {
+    return connect_branch(local_, format_, std::move(shares), now, out);
+  }
 
   server_.drop(local_.id());
   return {.shares = shares,
@@ -382,7 +388,7 @@ void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
 
   const std::set<PeerId> working = find_working_members(branch);
   for (const auto& [member, share] : branch.shares) {
-    auto& [active_at, last_progress] = reduction_->activities.at(member);
+    auto& [active_at, last_progress, summing_since] = reduction_->activities.at(member);
     if (!working.contains(member)) {
       active_at = now;  // The member only waits for others.
       continue;
@@ -414,7 +420,11 @@ void ReduceCollector::bypass_stragglers(Instant now) {
 
   // Wait until half of the branches are done. The age of the oldest unfinished branch at that
   // moment is about the median time of a branch, and is kept as the usual time.
-  if (computing.empty() || 2 * computing.size() > reduction_->started_branches) return;
+  if (computing.empty()) return;
+  if (2 * computing.size() > reduction_->started_branches) {
+    bypass_lone_workers(computing, now);
+    return;
+  }
   if (!reduction_->usual_time) reduction_->usual_time = now - computing.front()->started_at;
   const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
                               kReduceStragglerFactor * *reduction_->usual_time);
@@ -429,6 +439,50 @@ void ReduceCollector::bypass_stragglers(Instant now) {
 
   if (overdue.empty() || now < reduction_->next_bypass_at) return;
   reduction_->next_bypass_at = now + kMinReduceStragglerWait;
+  bypass_if_worthwhile(overdue, asked_at, now);
+}
+
+/// Finds stragglers while most branches are still `computing`. A tree has so few branches that two
+/// slow members can hold up most of them. The heartbeats then show that these members keep summing
+/// long after the majority has finished.
+void ReduceCollector::bypass_lone_workers(const std::vector<const Branch*>& computing,
+                                          Instant now) {
+  // Find out for how long each member is known to have been summing.
+  std::map<PeerId, std::chrono::nanoseconds> summing_times;
+  for (const Branch* branch : computing) {
+    if (branch->own) summing_times[local_.id()] = now - branch->started_at;
+    for (const Share& share : branch->shares) {
+      const Peer* peer = local_.peers().find(share.member);
+      if (peer == nullptr || !peer->heartbeat.is_summing) continue;
+
+      // A heartbeat from before the request describes an earlier reduction.
+      std::optional<Instant>& since = reduction_->activities.at(share.member).summing_since;
+      if (!since && peer->last_heartbeat_at > branch->started_at) since = peer->last_heartbeat_at;
+      summing_times[share.member] =
+          peer->last_heartbeat_at - since.value_or(peer->last_heartbeat_at);
+    }
+  }
+
+  const Instant asked_at = computing.front()->started_at;
+  const bool is_majority_summing = computing.size() == reduction_->started_branches ||
+                                   2 * summing_times.size() > reduction_->activities.size();
+  if (is_majority_summing) {
+    reduction_->majority_time.reset();
+    return;
+  }
+  if (!reduction_->majority_time) reduction_->majority_time = now - asked_at;
+
+  const auto usual_time = std::max(*reduction_->majority_time, reduction_->usual_time.value_or({}));
+  const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
+                              kReduceStragglerFactor * usual_time);
+  std::set<PeerId> overdue;
+  for (const auto& [member, time] : summing_times) {
+    if (time > limit) overdue.insert(member);
+  }
+
+  if (overdue.empty() || now < reduction_->next_bypass_at) return;
+  reduction_->next_bypass_at = now + kMinReduceStragglerWait;
+  reduction_->usual_time = usual_time;
   bypass_if_worthwhile(overdue, asked_at, now);
 }
 

@@ -4,6 +4,7 @@
 //
 // * ReduceCollector (this file) runs a reduction on the coordinator.
 // * ReduceServer runs on every member, and executes the tasks that it receives.
+// * TaskRelay passes a task on to a member's children while it is still arriving.
 // * TreeSum is one node of the tree, and adds up the answers of its children.
 // * ReduceOwners decides which member sums each partition.
 // * PaceMonitor detects members that are persistently slow.
@@ -98,6 +99,7 @@ class ReduceCollector {
   [[nodiscard]] std::set<PeerId> find_working_members(const Branch& branch) const;
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
+  void bypass_lone_workers(const std::vector<const Branch*>& computing, Instant now);
   void bypass_if_worthwhile(const std::set<PeerId>& overdue, Instant asked_at, Instant now);
   void note_members_on_standby(RunOutbox& out);
   void relieve_known_slow_members(const std::vector<PeerId>& readers, RunOutbox& out);

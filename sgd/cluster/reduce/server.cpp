@@ -5,23 +5,17 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/cluster/reduce/task_relay.hpp"
 #include "sgd/input/table/fitting/shard_statistics.hpp"
 #include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/job/stages/pass_rounding.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
 /// Each task may be as large as the model. Further parents are refused.
 constexpr std::size_t kMaxServedParents = 3;
-
-/// Returns a generous limit for the size of a task, which holds a recipe, a model, or a part
-/// of the solver's state.
-std::uint64_t find_max_task_bytes(const ReduceFormat& format) {
-  if (!format.spec) return 256U << 20U;
-  return (16U << 20U) + 2 * sizeof(double) * format.spec->layout().sum_count() +
-         estimate_refinement_bytes(*format.spec);
-}
 
 /// Merges the `summaries` of segments. Shards, and members with different test rows, stay apart,
 /// because the creator of the run checks them against each other.
@@ -54,8 +48,8 @@ bool has_requested_segments(const LocalData& data, const PartitionSet& partition
 /// The request of one parent, from its first byte until the response has been sent.
 struct ReduceServer::Task {
   std::shared_ptr<RpcStream> rpc_stream;
-  bool has_started = false;
-  std::optional<TreeSum> sum;  ///< Set from the decoding of the task until its total is known.
+  std::optional<TaskRelay> relay;  ///< Set until the task has been decoded.
+  std::optional<TreeSum> sum;      ///< Set from the decoding of the task until its total is known.
   Instant decoded_at{};
 };
 
@@ -83,8 +77,8 @@ void ReduceServer::accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, 
   drop(parent);
   if (tasks_.size() >= kMaxServedParents) return;
 
-  rpc_stream->set_capacity(find_max_task_bytes(format_), now);
   tasks_[parent] = std::make_shared<Task>();
+  tasks_[parent]->relay.emplace(local_, format_, rpc_stream, now);
   tasks_[parent]->rpc_stream = std::move(rpc_stream);
 }
 
@@ -99,7 +93,7 @@ void ReduceServer::drop_all() {
 }
 
 // Advances the tasks, each a request from this member's parent in a tree to sum over some rows. A
-// task is received, decoded, summed (`task->sum` exists only in that stage), and answered.
+// task is received and relayed, decoded, summed, and answered.
 void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   for (auto next = tasks_.begin(); next != tasks_.end();) {
     const auto& [parent, task] = *next;
@@ -111,9 +105,8 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
         rpc_stream.has_arrived() ? rpc_stream.is_closed() : has_ended(rpc_stream, now);
     if (is_over || !local_.peers().contains(parent)) {
       drop(parent);
-    } else if (rpc_stream.has_arrived() && !task->has_started) {
-      task->has_started = true;
-      decode_task(parent, out);
+    } else if (task->relay) {
+      receive_task(parent, now, out);
     } else if (task->sum) {
       task->sum->on_tick(now, out);
       if (task->sum->is_idle()) respond(parent, now, out);
@@ -123,22 +116,29 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   compute_next(now, out);
 }
 
-/// Decodes the task of `parent` on another thread, and then starts it, or drops it if it is
-/// invalid.
-void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
+/// Relays the new bytes of the task of `parent`. Once the task is complete, decodes it on another
+/// thread, and then starts it. An invalid task is dropped.
+void ReduceServer::receive_task(PeerId parent, Instant now, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
-  auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
-    auto decoded = decode<ReduceTask>(std::exchange(chunks, {}), format);
+  if (!task->relay->on_tick(now, out)) {
+    drop(parent);
+    return;
+  }
+  std::shared_ptr<const TaskRelay::Chunks> encoded = task->relay->take_task();
+  if (!encoded) return;
+
+  auto read = [chunks = std::move(encoded), format = format_]() mutable {
+    auto decoded = decode<ReduceTask>(*std::exchange(chunks, nullptr), format);
     // Only another pass can reuse the pooled vectors. Otherwise, free them for the refined model.
     if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
     return decoded;
   };
 
   const auto start = [this, parent, weak = std::weak_ptr(task)](std::optional<ReduceTask> decoded,
-                                                                Instant now, RunOutbox& later) {
+                                                                Instant at, RunOutbox&) {
     if (weak.expired()) return;  // The task has been dropped in the meantime.
     if (decoded) {
-      start_task(parent, std::move(*decoded), now, later);
+      start_task(parent, std::move(*decoded), at);
     } else {
       drop(parent);
     }
@@ -147,24 +147,19 @@ void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
 }
 
 /// Starts the sum over the subtree of the `decoded` task of `parent`.
-void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out) {
+void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now) {
+  Task& task = *tasks_.at(parent);
   const auto request = std::make_shared<const ReduceRequest>(std::move(decoded.request));
-  tasks_.at(parent)->decoded_at = now;
-  TreeSum& sum = tasks_.at(parent)->sum.emplace(local_, format_, request);
+  task.decoded_at = now;
+  TreeSum& sum = task.sum.emplace(local_, format_, request);
 
-  // The first share is this member's own.
-  Subtree& shares = decoded.shares;
-  sum.add({.shares = {shares.front()},
+  // The first share is this member's own. The relay has passed the other shares on.
+  const Share& own = decoded.shares.front();
+  sum.add({.shares = {own},
            .started_at = now,
-           .own = start_computation(parent, shares.front().partitions, request)});
-  shares.erase(shares.begin());
-
-  // Pass the shares of the other live members on to this member's children.
-  std::erase_if(shares,
-                [this](const Share& each) { return !local_.peers().contains(each.member); });
-  for (Subtree& subtree : split_into_subtrees(shares, kTreeDegree - 1)) {
-    sum.add(sum.connect(std::move(subtree), now, out));
-  }
+           .own = start_computation(parent, own.partitions, request)});
+  for (Branch& child : task.relay->take_children(now)) sum.add(std::move(child));
+  task.relay.reset();
 }
 
 /// Encodes the total of the task of `parent` on another thread, and then sends it as the response.
@@ -176,6 +171,10 @@ void ReduceServer::respond(PeerId parent, Instant now, RunOutbox& out) {
   auto write = [total = std::move(sum), request = task->sum->request(),
                 format = format_]() mutable {
     merge_statistics(total.sums.summaries);
+    if (request->pass) {
+      round_pass_sums(total.sums.pass, request->pass->request, *format.spec, *format.rule,
+                      format.pool);
+    }
     return encode(total, *request, format);
   };
   task->sum.reset();

@@ -43,8 +43,8 @@ class ReduceServer {
   struct Task;
   struct Computation;
 
-  void decode_task(PeerId parent, RunOutbox& out);
-  void start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out);
+  void receive_task(PeerId parent, Instant now, RunOutbox& out);
+  void start_task(PeerId parent, ReduceTask decoded, Instant now);
   void respond(PeerId parent, Instant now, RunOutbox& out);
   void compute_next(Instant now, RunOutbox& out);
   void compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out);

@@ -41,6 +41,23 @@ void append_times(const BranchAnswer& answer, const PartialSum& sum, const Subtr
   }
 }
 
+/// Returns the Body of the task for `shares`, with the encoded `request`.
+///
+/// A member relays only whole chunks, so each level of the tree lags one chunk behind its parent.
+/// The chunks are therefore a small part of the request, unless their overhead would dominate.
+Body make_task_body(const Subtree& shares, const std::shared_ptr<const Bytes>& request) {
+  constexpr std::size_t kWantedChunks = 8;
+  constexpr std::size_t kMinChunkBytes = 32U << 10U;
+
+  Body whole = make_body(encode(shares), request);
+  if (shares.size() == 1) return whole;
+  const std::size_t chunk_bytes = std::max(kMinChunkBytes, request->size() / kWantedChunks + 1);
+  return [whole = std::move(whole), chunk_bytes](std::uint64_t offset) {
+    const std::span<const std::byte> rest = whole(offset);
+    return rest.first(std::min(rest.size(), chunk_bytes));
+  };
+}
+
 }  // namespace
 
 bool Branch::has_failed(const Peers& peers, Instant now) const {
@@ -54,6 +71,24 @@ void Branch::update_wait(Instant now) {
   if (waits_since) waited_s += seconds_between(*waits_since, now);
   const bool is_waiting = !is_answered() && (own || rpc_stream->has_room());
   waits_since = is_waiting ? std::optional(now) : std::nullopt;
+}
+
+// A pass of a large model takes as long as the copies of its vectors that cross one link, so two
+// children are fastest. A pass of a small model takes one round trip per level, and favours a
+// shallow tree. At the threshold, a vector takes a few round trips of a local network.
+std::size_t count_children(const ReduceFormat& format, bool is_root) {
+  constexpr std::size_t kMinWeightsForBinaryTree = 1U << 16U;
+  if (format.spec && format.spec->layout().sum_count() >= kMinWeightsForBinaryTree) return 2;
+  return is_root ? kTreeDegree : kTreeDegree - 1;
+}
+
+Branch connect_branch(LocalMember& local, const ReduceFormat& format, Subtree shares, Instant now,
+                      RunOutbox& out) {
+  Branch branch{std::move(shares), now};
+  branch.rpc_stream =
+      start_request(local, branch.member(), {TransferKind::kReduction, format.run()}, now, out);
+  branch.rpc_stream->set_capacity(kMaxChunkBytes, now);
+  return branch;
 }
 
 std::vector<Subtree> split_into_subtrees(std::span<const Share> shares, std::size_t count) {
@@ -127,18 +162,10 @@ TreeSum::TreeSum(LocalMember& local, ReduceFormat format,
 
 const std::shared_ptr<const ReduceRequest>& TreeSum::request() const { return state_->request; }
 
-Branch TreeSum::connect(Subtree shares, Instant now, RunOutbox& out) {
-  Branch branch{std::move(shares), now};
-  branch.rpc_stream = start_request(local_, branch.member(),
-                                    {TransferKind::kReduction, state_->format.run()}, now, out);
-  branch.rpc_stream->set_capacity(kMaxChunkBytes, now);
-  return branch;
-}
-
 void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
   if (branch.own || branch.rpc_stream->has_body()) return;
   if (state_->encoded_request) {
-    branch.rpc_stream->send(make_body(encode(branch.shares), state_->encoded_request));
+    branch.rpc_stream->send(make_task_body(branch.shares, state_->encoded_request));
     return;
   }
 

@@ -56,12 +56,21 @@ struct BranchResult {
   Subtree missing;
 };
 
+/// Returns the most children that the root, or another member, has in a reduction for `format`.
+[[nodiscard]] std::size_t count_children(const ReduceFormat& format, bool is_root);
+
 /// Splits `shares` into at most `count` subtrees of nearly equal size.
 [[nodiscard]] std::vector<Subtree> split_into_subtrees(std::span<const Share> shares,
                                                        std::size_t count);
 
-/// One member's node in a reduction tree, which may be the root, an inner node or a leaf. It sends
-/// the request to its children and adds up their answers. It never retries a request.
+/// Connects to the first member of `shares`. The member's answer is included in a total only if the
+/// returned branch is passed to TreeSum::add().
+[[nodiscard]] Branch connect_branch(LocalMember& local, const ReduceFormat& format, Subtree shares,
+                                    Instant now, RunOutbox& out);
+
+/// One member's node in a reduction tree, which may be the root, an inner node or a leaf. It adds
+/// up the answers of its children. At the root, it also sends them the request, which a TaskRelay
+/// does at the other nodes. It never retries a request.
 ///
 /// Answers are added in branch order, so identical trees produce bit-identical results.
 ///
@@ -76,9 +85,6 @@ class TreeSum {
   TreeSum(LocalMember& local, ReduceFormat format, std::shared_ptr<const ReduceRequest> request,
           Validator is_valid = {});
 
-  /// Connects to the first member of `shares`. The member's answer is included in the total only if
-  /// the returned branch is passed to add().
-  [[nodiscard]] Branch connect(Subtree shares, Instant now, RunOutbox& out);
   /// Sends the task for `branch`, if it is due and the request has been encoded.
   void send_task(const Branch& branch, RunOutbox& out);
   void add(Branch branch) { branches_.push_back(std::move(branch)); }

@@ -9,6 +9,7 @@
 #include "sgd/job/explanation/term_means.hpp"
 #include "sgd/job/stages/divergence.hpp"
 #include "sgd/job/stages/export_model.hpp"
+#include "sgd/job/stages/pass_rounding.hpp"
 #include "sgd/job/update/continuation.hpp"
 #include "sgd/job/update/hessian_pooling.hpp"
 #include "sgd/job/update/update_check.hpp"
@@ -72,7 +73,9 @@ class Finalizer {
 
   /// Computes the sums for `pass`. Returns nullopt if the sum has failed.
   [[nodiscard]] std::optional<PassSums> sum_rows_of(const SolverPass& pass) const {
-    auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
+    const auto sent = std::make_shared<SolverPass>(pass);
+    round_pass_weights(sent->request, spec_, rule_, options_.resources.pool);
+    auto total = sum({.pass = sent});
     if (!total) return std::nullopt;
     return std::move(total->pass);
   }

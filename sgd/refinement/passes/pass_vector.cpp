@@ -84,7 +84,9 @@ void PassVector::add(const PassVector& term) {
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool) {
   bool has_floats = vector.has_floats();
   std::uint64_t size = vector.size();
-  codec.flags(has_floats);
+  bool is_rounded = has_floats && !codec.is_reading() && has_rounded_tail(vector.view<float>());
+  codec.flags(has_floats, is_rounded);
+  codec.check([&] { return has_floats || !is_rounded; });
   codec.bounded(size, max_size);
 
   // Check the length of the message before allocating. A float that is 0 takes a single bit.
@@ -94,7 +96,12 @@ void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPoo
   if (has_floats) {
     if (codec.is_reading()) vector = PassVector(pool.take<float>(size));
     codec.reserve(size * sizeof(float));
-    code_sparse(codec, std::get<std::span<float>>(vector.values_));
+    const std::span<float> values = std::get<std::span<float>>(vector.values_);
+    if (is_rounded) {
+      code_rounded(codec, values);
+    } else {
+      code_sparse(codec, values);
+    }
   } else {
     if (codec.is_reading()) vector = PassVector(pool.take<double>(size));
     codec.elements(std::get<std::span<double>>(vector.values_));

@@ -38,23 +38,38 @@ BlockBitmap mark_nonzeros(std::span<const float> block) {
   return std::bit_cast<BlockBitmap>(bitmap);
 }
 
-/// Writes a bitmap of the nonzeros of `block`, followed by their values.
+/// Converts between a float and its leading bits, which are sent as the unsigned integer `Bits`.
+template <class Bits>
+struct LeadingBits {
+  static constexpr unsigned kOmitted = 8 * (sizeof(float) - sizeof(Bits));
+
+  static Bits from_float(float value) {
+    return static_cast<Bits>(std::bit_cast<std::uint32_t>(value) >> kOmitted);
+  }
+  static float to_float(Bits bits) { return std::bit_cast<float>(std::uint32_t{bits} << kOmitted); }
+};
+
+/// Writes a bitmap of the nonzeros of `block`, followed by the leading `Bits` of their values.
+template <class Bits>
 void write_sparse_block(Codec& codec, std::span<const float> block) {
   BlockBitmap bitmap = mark_nonzeros(block);
   const std::span words = std::span(bitmap).first(count_bitmap_words(block));
   codec.elements(words);
 
   // Gather the elements whose bits are set. `bits &= bits - 1` clears the lowest set bit.
-  std::array<float, kSparseBlockSize> nonzeros;
-  float* next = nonzeros.data();
+  std::array<Bits, kSparseBlockSize> nonzeros;
+  Bits* next = nonzeros.data();
   for (std::size_t i = 0; i < words.size(); ++i) {
     const float* const group = &block[i * kBitsPerWord];
     if (words[i] == kFullWord) {
-      next = std::copy_n(group, kBitsPerWord, next);
+      for (std::size_t k = 0; k < kBitsPerWord; ++k) {
+        next[k] = LeadingBits<Bits>::from_float(group[k]);
+      }
+      next += kBitsPerWord;
       continue;
     }
     for (std::uint64_t bits = words[i]; bits != 0; bits &= bits - 1) {
-      *next++ = group[std::countr_zero(bits)];
+      *next++ = LeadingBits<Bits>::from_float(group[std::countr_zero(bits)]);
     }
   }
   codec.elements(std::span(nonzeros.data(), next));
@@ -62,6 +77,7 @@ void write_sparse_block(Codec& codec, std::span<const float> block) {
 
 /// Reads `block` as a bitmap of its nonzeros, followed by their values. If the input is invalid,
 /// fails `codec` and clears `block`.
+template <class Bits>
 void read_sparse_block(Codec& codec, std::span<float> block) {
   // Read the bitmap, which must have no bit beyond the end of the block.
   BlockBitmap bitmap{};
@@ -73,39 +89,84 @@ void read_sparse_block(Codec& codec, std::span<float> block) {
   // Read one value for each set bit.
   std::size_t count = 0;
   for (const std::uint64_t word : words) count += static_cast<std::size_t>(std::popcount(word));
-  std::array<float, kSparseBlockSize> nonzeros;
+  std::array<Bits, kSparseBlockSize> nonzeros;
   codec.elements(std::span(nonzeros).first(count));
 
   std::ranges::fill(block, 0.0F);
   if (!codec.ok()) return;
 
   // Scatter the values to the positions of the set bits. `bits &= bits - 1` clears the lowest one.
-  const float* next = nonzeros.data();
+  const Bits* next = nonzeros.data();
   for (std::size_t i = 0; i < words.size(); ++i) {
     float* const group = &block[i * kBitsPerWord];
     if (words[i] == kFullWord) {
-      std::copy_n(next, kBitsPerWord, group);
+      for (std::size_t k = 0; k < kBitsPerWord; ++k) {
+        group[k] = LeadingBits<Bits>::to_float(next[k]);
+      }
       next += kBitsPerWord;
       continue;
     }
     for (std::uint64_t bits = words[i]; bits != 0; bits &= bits - 1) {
-      group[std::countr_zero(bits)] = *next++;
+      group[std::countr_zero(bits)] = LeadingBits<Bits>::to_float(*next++);
     }
+  }
+}
+
+template <class Bits>
+void code_sparse_blocks(Codec& codec, std::span<float> values) {
+  while (!values.empty()) {
+    const std::span block = values.first(std::min(values.size(), kSparseBlockSize));
+    values = values.subspan(block.size());
+    if (codec.is_reading()) {
+      read_sparse_block<Bits>(codec, block);
+    } else {
+      write_sparse_block<Bits>(codec, block);
+    }
+  }
+}
+
+/// The bits of a float that a rounded tail omits.
+constexpr std::uint32_t kLowFloatBits = 0xFFFF;
+
+/// Rounds `count` values to the nearest bfloat16.
+void round_floats(const float* __restrict values, std::size_t count, float* __restrict rounded) {
+  // The two highest exponents are truncated instead, because a carry would change what is finite.
+  constexpr std::uint32_t kHighExponent = 0x7F00'0000;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto bits = std::bit_cast<std::uint32_t>(values[i]);
+    const std::uint32_t half =
+        (bits & kHighExponent) == kHighExponent ? 0 : (kLowFloatBits + 1) / 2;
+    rounded[i] = std::bit_cast<float>((bits + half) & ~kLowFloatBits);
   }
 }
 
 }  // namespace
 
-void code_sparse(Codec& codec, std::span<float> values) {
-  while (!values.empty()) {
-    const std::span block = values.first(std::min(values.size(), kSparseBlockSize));
-    values = values.subspan(block.size());
-    if (codec.is_reading()) {
-      read_sparse_block(codec, block);
-    } else {
-      write_sparse_block(codec, block);
-    }
+void round_tail(std::span<const float> values, std::span<float> rounded) {
+  const std::size_t exact = std::min(values.size(), kExactLeadingFloats);
+  std::ranges::copy(values.first(exact), rounded.begin());
+  round_floats(values.data() + exact, values.size() - exact, rounded.data() + exact);
+}
+
+bool has_rounded_tail(std::span<const float> values) {
+  if (values.size() <= kExactLeadingFloats) return false;
+
+  // A loop without an early exit vectorizes.
+  std::uint32_t bits = 0;
+  for (const float value : values.subspan(kExactLeadingFloats)) {
+    bits |= std::bit_cast<std::uint32_t>(value);
   }
+  return (bits & kLowFloatBits) == 0;
+}
+
+void code_rounded(Codec& codec, std::span<float> values) {
+  const std::size_t exact = std::min(values.size(), kExactLeadingFloats);
+  code_sparse_blocks<std::uint32_t>(codec, values.first(exact));
+  code_sparse_blocks<std::uint16_t>(codec, values.subspan(exact));
+}
+
+void code_sparse(Codec& codec, std::span<float> values) {
+  code_sparse_blocks<std::uint32_t>(codec, values);
 }
 
 void code_sparse(Codec& codec, std::vector<float>& values, std::size_t count) {

@@ -16,6 +16,7 @@
 #include "sgd/refinement/passes/census.hpp"
 #include "sgd/refinement/passes/column_powers.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/refinement/passes/sparse_floats.hpp"
 #include "tests/daemon/encoding/samples.hpp"
 
 namespace hogwild::samples {
@@ -522,6 +523,11 @@ void add_reductions(Fingerprints& fingerprints) {
     fingerprints.add(name + "_sum", PartialSum{partitions, answer, {{4, 5, 6, 7}}, 8}, request,
                      format);
   };
+
+  // The last element lies in the tail, and takes two bytes.
+  std::vector<float> rounded(kExactLeadingFloats + 1);
+  rounded.back() = 1.5F;
+  fingerprints.add("rounded_vector", PassVector(rounded), rounded.size(), ArrayPool());
 
   const ReduceFormat before_run;
   add("reading", before_run, {.kind = ReduceKind::kReading, .segment_starts = {1, 2}}, {});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <boost/test/unit_test.hpp>
+#include <cmath>
 #include <limits>
 #include <memory>
 #include <numeric>
@@ -12,6 +13,7 @@
 #include "sgd/input/table/recipe/recipe.hpp"
 #include "sgd/job/stages/result_codec.hpp"
 #include "sgd/refinement/passes/pass_layout.hpp"
+#include "sgd/refinement/passes/sparse_floats.hpp"
 #include "tests/sgd/cluster/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"
 #include "tests/support/print_ids.hpp"
@@ -230,6 +232,23 @@ BOOST_AUTO_TEST_CASE(a_vector_travels_in_its_own_precision) {
   BOOST_TEST(decode_vector(encode_vector(floats)).value().view<float>()[999] == 0.1F);
 }
 
+BOOST_AUTO_TEST_CASE(a_rounded_tail_takes_two_bytes_per_value_and_keeps_what_is_finite) {
+  using Limits = std::numeric_limits<float>;
+  std::vector<float> values(kExactLeadingFloats + 1'000, 1.007F);
+  std::ranges::copy(std::vector{Limits::max(), Limits::infinity(), Limits::quiet_NaN()},
+                    values.end() - 3);
+  std::vector<float> rounded(values.size());
+  round_tail(values, rounded);
+
+  const Bytes bytes = encode_vector(PassVector(rounded));
+  BOOST_TEST(bytes.size() == encode_vector(PassVector(values)).size() - 2'000);
+  const PassVector got = decode_vector(bytes).value();
+  BOOST_TEST(got[kExactLeadingFloats - 1] == 1.007F);
+  BOOST_TEST(got[kExactLeadingFloats] == 1 + 1.0 / 128);
+  BOOST_TEST(std::isfinite(got[got.size() - 3]));
+  BOOST_TEST((std::isinf(got[got.size() - 2]) && std::isnan(got[got.size() - 1])));
+}
+
 BOOST_AUTO_TEST_CASE(a_zero_takes_one_bit_and_no_bit_may_lie_beyond_the_vector) {
   std::vector<float> values(100);
   values[99] = 2.0F;
@@ -262,7 +281,8 @@ BOOST_AUTO_TEST_CASE(received_vectors_reuse_their_memory_and_add_up_in_place) {
 BOOST_AUTO_TEST_CASE(fuzzed_vectors_arrive_bit_for_bit_or_are_rejected) {
   fuzz(500, [](FuzzRandom& random) -> std::string {
     const std::size_t size = random.one_of({0U, 60U, 200U, 4'092U, 9'000U}) + random.below(8);
-    const std::vector<float> values = draw_sparse_floats(random, size);
+    std::vector<float> values = draw_sparse_floats(random, size);
+    if (random.one_in(2)) round_tail(std::vector(values), values);
     const PassVector sent(values);
     const PassVector got = decode_vector(cut_into_chunks(random, encode_vector(sent))).value();
     if (!std::ranges::equal(std::as_bytes(got.view<float>()), std::as_bytes(std::span(values)))) {
