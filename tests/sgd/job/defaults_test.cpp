@@ -132,8 +132,9 @@ BOOST_AUTO_TEST_CASE(a_cluster_shortens_sgd_on_sparse_rows_only_before_a_refinem
   };
   RunSpec clicks = make_spec(50'000, 20.0);
   BOOST_TEST(find_epochs(clicks, 1) == 1.0);
-  BOOST_TEST(find_epochs(clicks, 8) == 0.13);
-  BOOST_TEST(find_epochs(clicks, 32) == 0.032);
+  BOOST_TEST(find_epochs(clicks, 2) == 1.0);  // A quarter of an epoch would save too little.
+  BOOST_TEST(find_epochs(clicks, 8) == 0.064);
+  BOOST_TEST(find_epochs(clicks, 32) == 0.016);
   BOOST_TEST(find_epochs(clicks, 1'000) == 0.2);  // Each member still gets 2,000 rows.
   BOOST_TEST(find_epochs(make_spec(2'000'000, 20.0), 32) == 1.0);
   BOOST_TEST(find_epochs(make_table(20), 32) == 1.0);
