@@ -7,7 +7,7 @@
 //   33  adds StateSnapshot::paused_s and RunMember::has_withdrawn_confirmation
 //   34  lists the options and the settings by name; see code_by_name()
 //   35  may have RunConstants::pattern and RunConstants::max_rate, which flags announce
-//   37  may have vectors with a rounded tail in its saved pass, which a flag announces
+//   37  may have a rounded tail in its saved pass, or omit sums that are all 0; flags announce both
 //
 // The version is independent of the protocol's. It changes if the same snapshot would get other
 // bytes, which tests/daemon/encoding detects, or if older programs would take a new one for
