@@ -74,13 +74,15 @@ SearchDirection& Fit::create_direction(CorrectionPairs pairs) {
                                    std::move(pairs));
   };
 
+  // The limit assumes that all features have one scale, which penalty groups do not share.
+  const bool limits_steps = is_rough_search(problem_, plan_) && problem_.penalty_groups.empty();
+
   switch (plan_.method) {
     case Method::kNewton:
       newton_.emplace(problem_, loss_, plan_.hessian, state_.l2);
       break;
     case Method::kDiagonalLbfgs:
-      lbfgs_ = make_lbfgs(std::make_unique<DiagonalPreconditioner>(
-          problem_, loss_, /*limits_steps=*/is_rough_search(problem_, plan_)));
+      lbfgs_ = make_lbfgs(std::make_unique<DiagonalPreconditioner>(problem_, loss_, limits_steps));
       break;
     case Method::kKroneckerLbfgs:
       lbfgs_ = make_lbfgs(std::make_unique<KroneckerPreconditioner>(problem_, loss_));
