@@ -10,7 +10,7 @@ from ._extras import import_optional as _import_optional
 from ._messages import HogwildWarning
 
 __all__ = ["HogwildClassifier", "HogwildRegressor", "HogwildWarning"]
-__version__ = "0.1.0"  # as in meson.build; a test compares it with the program's
+__version__ = "0.2.0"  # as in meson.build; a test compares it with the program's
 
 _ESTIMATOR_MODULES = {
     "HogwildClassifier": "._classifier",
