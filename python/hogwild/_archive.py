@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-MODEL_VERSION = 12  # docs/reference/formats.md describes this version.
+MODEL_VERSION = 13  # docs/reference/formats.md describes this version.
 _OLDEST_VERSION = 8
 _FIRST_LINE = re.compile(rb"hogwild model (\d{1,9})\n")
 

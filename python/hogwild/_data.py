@@ -123,6 +123,8 @@ def open_rows(
 _ENTRY_BYTES = 8
 _ENTRIES_PER_BLOCK = (1 << 20) // _ENTRY_BYTES  # a block of a row file should have about a megabyte
 _ROW_FILE_HEADER = struct.Struct("<8sI4BQ4I")
+_ROW_FILE_VERSION = 13
+_ROW_FILE_VERSION_WITH_TAGS = 14
 _NO_CHECKSUM = bytes(8)
 
 
@@ -130,7 +132,7 @@ class _RowFileHeader(NamedTuple):
     """The fields of `_ROW_FILE_HEADER`, which docs/reference/formats.md describes."""
 
     magic: bytes = b"\x89HWD\r\n\x1a\n"
-    version: int = 13
+    version: int = _ROW_FILE_VERSION
     has_checksums: bool = False
     is_multilabel: bool = False
     has_sample_weights: bool = False
@@ -209,6 +211,7 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     block_sizes = np.diff([bounds, X.indptr[bounds], extra_bounds]).T
 
     header = _RowFileHeader(
+        version=_ROW_FILE_VERSION_WITH_TAGS if is_multilabel else _ROW_FILE_VERSION,
         is_multilabel=is_multilabel,
         has_sample_weights=rows.sample_weights is not None and bool(np.any(rows.sample_weights != 1)),
         has_groups=rows.groups is not None,

@@ -200,11 +200,11 @@ class RowFileSource final : public Source {
     if (!std::ranges::equal(header_.magic, kRowFileMagic)) {
       return damaged("not a row file (.hwd), or corrupted in transfer");
     }
-    if (header_.version == RowFileHeader::kVersion) return {};
-    if (header_.version > RowFileHeader::kVersion) {
+    if (header_.version > RowFileHeader::kVersionWithTags) {
       return file_error(path_,
                         "the row file was written by a newer version of hogwild; upgrade hogwild");
     }
+    if (header_.version >= RowFileHeader::kVersion) return {};
     return damaged(fmt::format("the row file has version {}; expected version {}", header_.version,
                                RowFileHeader::kVersion));
   }
@@ -319,6 +319,8 @@ RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames&
               .has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
               .has_groups = RowSelection(batches).has_groups(),
               .dense_columns = batches.front().array_columns} {
+  if (header_.is_multilabel != 0) header_.version = RowFileHeader::kVersionWithTags;
+
   // Number the rows across the batches: starts[i] is the number of the first row of batch i.
   std::vector<std::uint64_t> starts{0};
   std::uint64_t entries = 0;

@@ -23,6 +23,8 @@ namespace hogwild::sgd {
 /// padding.
 struct RowFileHeader {
   static constexpr std::uint32_t kVersion = 13;
+  /// The version of a file that sets `is_multilabel`, which older programs would ignore.
+  static constexpr std::uint32_t kVersionWithTags = 14;
 
   std::array<char, 8> magic{};
   std::uint32_t version = kVersion;

@@ -22,7 +22,7 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr unsigned kModelVersion = 12;
+constexpr unsigned kModelVersion = 13;
 /// The oldest version that users may have stored.
 constexpr unsigned kOldestModelVersion = 8;
 constexpr std::size_t kMaskWordBits = 32;

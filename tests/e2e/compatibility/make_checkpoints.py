@@ -37,6 +37,7 @@ JOBS = {
     "svm-sync": Job("svm", "sync", "--loss hinge --lambda 0.001 --epochs 8"),
     "counts": Job("csv", "async", COUNTS, stages=STAGES[1:]),
     "classes": Job("libsvm", "sync", "--loss logistic", stages=STAGES[:2]),
+    "tags": Job("jsonl", "sync", "--columns note=text --threshold 0.4"),
     # Exact passes would hide a loss of the gradient sums.
     "only-table": Job("csv", "sync", f"{SOLD} --solver sgd --epochs 2", stages=("sgd", "finished")),
     "only-svm": Job("svm", "async", "--solver sgd --epochs 2", stages=("sgd", "finished")),

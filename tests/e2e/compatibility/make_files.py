@@ -10,7 +10,7 @@ Of the new files, commit those that cover what the version has changed, and at l
 import argparse
 
 from make_checkpoints import make_checkpoints
-from make_inputs import make_class_inputs, make_inputs
+from make_inputs import make_class_inputs, make_inputs, make_tag_inputs
 from make_models import make_models
 from make_pickles import make_pickles
 from make_rows_and_reports import make_reports, make_row_files
@@ -39,6 +39,8 @@ if __name__ == "__main__":
         make_inputs(INPUTS)
     if not (INPUTS / "test.libsvm").exists():
         make_class_inputs(INPUTS)
+    if not (INPUTS / "test.jsonl").exists():
+        make_tag_inputs(INPUTS)
     for kind in arguments.kinds or MAKERS:
         folder = ROOT / kind / arguments.version
         folder.mkdir(parents=True, exist_ok=True)

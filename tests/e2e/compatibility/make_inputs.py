@@ -1,5 +1,6 @@
 """Generates the rows in inputs/, which the stored checkpoints, row files, reports and pickles were made from."""
 
+import json
 import random
 
 from make_models import make_row, write_rows
@@ -35,3 +36,17 @@ def make_class_inputs(folder):
         rows = ([1 + row % 200, *sorted(rng.sample(range(201, 100_000), 8))] for row in range(count))
         lines = (f"{row[0]} {' '.join(f'{feature}:1' for feature in row)}\n" for row in rows)
         (folder / f"{name}.libsvm").write_text("".join(lines))
+
+
+def make_tag_inputs(folder):
+    """Writes each part of ROW_COUNTS as JSON Lines, in which a row has up to two tags."""
+    rng = random.Random(1)
+    for name, count in ROW_COUNTS.items():
+        rows = (make_row(rng, CITIES) for _ in range(count))
+        records = ({key: row[key] for key in ["size", "note"]} | {"label": list_tags(row)} for row in rows)
+        (folder / f"{name}.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
+
+
+def list_tags(row):
+    """Returns the tags of a row of make_row(): its grade if it was sold, and "often" if its count is high."""
+    return [row["grade"]] * (row["sold"] == "yes") + ["often"] * (row["count"] > 1)

@@ -15,6 +15,7 @@ JOBS = {
     "classifier-array": (HogwildClassifier(random_state=0, threshold=0.3), "array", "is_sold"),
     "classifier-sparse": (HogwildClassifier("hinge", alpha=0.01, class_weight={3: 2.0}), "sparse", "stars"),
     "classifier-frame": (HogwildClassifier(**TABLE), "frame", "grade"),
+    "classifier-tags": (HogwildClassifier(threshold=0.4, **TABLE), "frame", "tags"),
     "classifier-loaded": (HogwildClassifier(**TABLE), "frame", "sold"),
     "classifier-unfitted": (HogwildClassifier(penalty="elasticnet", class_weight="balanced", **TABLE), "frame", "sold"),
     "regressor-array": (HogwildRegressor("huber", random_state=0), "array", "amount"),

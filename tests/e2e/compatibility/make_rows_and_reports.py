@@ -15,6 +15,7 @@ ROW_FILES = {
     "table": ("later.csv", f"{SOLD} --cross size:city"),
     "groups": ("later.csv", "--label amount --columns sold=ignored,grade=ignored,note=ignored,born=group,count=weight"),
     "sparse": ("later.svm", ""),
+    "tags": ("later.jsonl", "--columns note=text"),
 }
 REPORTS = {
     "classes": f"train train-1.csv {GRADE} --test test.csv",
@@ -30,7 +31,8 @@ def describe_rows(path, scratch):
     options = ["--recipe", recipe] if recipe.exists() else []
     model, weights, metrics = scratch / "rows.model", scratch / "weights.csv", scratch / "metrics.json"
     report = trained(path, *options, "--lambda", 0.01, "--threads", 1, "--model", model, "--weights-csv", weights)
-    hogwild("predict", model, INPUTS / ("test.csv" if options else "test.svm"), "--report", metrics)
+    test = (INPUTS / ROW_FILES[path.stem][0]).with_stem("test")
+    hogwild("predict", model, test, "--report", metrics)
     test_metrics = json.loads(metrics.read_text())["metrics"]
 
     # svmlight text cannot hold weights.

@@ -28,7 +28,8 @@ ATTRIBUTES = [
 def load_rows(part, form, label):
     """Returns X as a "frame", an "array" or a "sparse" matrix, and y, for a part of inputs/."""
     table = pd.read_csv(INPUTS / f"{part}.csv", parse_dates=["time"])
-    y = {"is_sold": table.sold == "yes", "stars": table.grade.str.len()}.get(label, table.get(label))
+    tags = pd.Series([[grade, "sold"] if sold == "yes" else [] for grade, sold in zip(table.grade, table.sold)])
+    y = {"is_sold": table.sold == "yes", "stars": table.grade.str.len(), "tags": tags}.get(label, table.get(label))
     if form == "frame":
         return table[["size", "rooms", "time", "city", "note"]], y
 
