@@ -160,7 +160,13 @@ DataResult<void> ShardInput::answer_with_recipe(const sgd::ShardStatistics& requ
   sgd::SourceFindings& findings = (*source)->findings();
   findings.summary = common->summary;
   std::ranges::copy(common->warnings, std::back_inserter(findings.warnings));
-  return read_with_common_recipe(std::move(*source), common->answer);
+  const DataResult<void> done = read_with_common_recipe(std::move(*source), common->answer);
+  if (done) return {};
+
+  // If the labels have turned out to be classes, a shard of empty lists has no rows left.
+  description_ = {.initial = options_.inputs.initial};
+  agreement_.reset();
+  return accept_if_empty(done.error());
 }
 
 // A shard that joins an existing run has missed the rounds, or took part in the rounds of a

@@ -133,10 +133,15 @@ def test_rows_without_tags_are_trained_and_tested_but_rows_without_a_label_are_n
         assert (metrics["rows"], metrics["micro_f1"]) == (240, 1)
 
 
-def test_an_unknown_tag_counts_as_an_error_even_beside_two_known_tags(swarm):
+def test_each_unknown_tag_counts_as_an_error_even_beside_two_known_tags(swarm):
     rows = [(["a", "b"], "one"), (["a"], "two")] * 20
     test = swarm.write("test.jsonl", to_jsonl([*rows[:3], (["a", "x", "y"], "two")]))
-    assert trained(swarm.write("t.jsonl", to_jsonl(rows)), "--test", test)["result"]["test_accuracy"] == 0.75
+    model = swarm.directory / "model"
+    result = trained(swarm.write("t.jsonl", to_jsonl(rows)), "--test", test, "--model", model)["result"]
+    predicted = json.loads(hogwild("predict", model, test, "--output", swarm.directory / "out", "--json").stdout)
+    assert (result["test_accuracy"], predicted["unknown_labels"]) == (0.75, 2)
+    for metrics in result["metrics"], predicted["metrics"]:
+        assert metrics["micro_f1"] == pytest.approx(2 * 6 / (2 * 6 + 2))  # Six tags are found, and two are missed.
 
 
 def test_cross_validation_reports_the_f1_of_all_rows(swarm):
@@ -220,11 +225,37 @@ def test_numeric_tags_are_found_even_if_the_sample_looks_like_a_regression(swarm
         assert trained(swarm.write("t.jsonl", to_jsonl(rows)), *options)["task"] == "multilabel"
 
 
-def test_a_shard_without_several_labels_keeps_its_rows_without_tags(swarm):
-    parts = [swarm.write(f"{i}.jsonl", to_jsonl(make_rows(sizes=sizes))) for i, sizes in enumerate([(0, 1), (1, 2)])]
-    nodes = swarm.start_together(*(["--shard", "--train", part] for part in parts))
+def start_shards(swarm, *shards):
+    parts = [swarm.write(f"{i}.jsonl", to_jsonl(rows)) for i, rows in enumerate(shards)]
+    return swarm.start_together(*(["--shard", "--train", part] for part in parts))
+
+
+@pytest.mark.parametrize("sizes", [(0, 1), (0,)], ids=["single_tags", "no_tags"])
+def test_a_shard_without_several_labels_keeps_its_rows_without_tags(swarm, sizes):
+    nodes = start_shards(swarm, make_rows(sizes=sizes), make_rows(sizes=(1, 2)))
     assert swarm.assert_same_result(nodes, accuracy=None)["run"]["rows"] == 480
     assert predict(nodes[0].out / "model.bin") == ANSWER
+
+
+def test_a_shard_finds_tags_although_its_sample_has_only_empty_lists(swarm):
+    rare = make_rows(4800, sizes=[0])
+    rare[1777] = (["art", "zoo"], "art zoo")
+    with small_sizes():
+        report = swarm.assert_same_result(start_shards(swarm, rare, make_rows(sizes=[1])), accuracy=None)
+    assert (describe_task(report), report["run"]["rows"]) == (("multilabel", [*TAGS, "zoo"]), 5040)
+
+
+def test_a_shard_of_empty_lists_is_empty_if_the_labels_are_classes(swarm):
+    _, node = start_shards(swarm, make_rows(sizes=[0]), make_rows(sizes=[1]))
+    node.assert_ends(0)
+    assert (describe_task(node.report()), node.report()["run"]["rows"]) == (("classification", TAGS), 240)
+
+
+def test_a_row_file_keeps_the_tags_and_has_a_version_that_says_so(swarm, model):
+    rows = swarm.directory / "rows.hwd"
+    hogwild("data", "convert", swarm.write("one.jsonl", to_jsonl(make_rows(sizes=(0, 1)))), rows, "--recipe", model)
+    assert int.from_bytes(rows.read_bytes()[8:12], "little") == 14
+    assert describe_task(trained(rows, "--recipe", model)) == ("multilabel", TAGS)
 
 
 def test_a_run_with_tags_resumes_from_its_checkpoint(swarm):

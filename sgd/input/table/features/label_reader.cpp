@@ -112,14 +112,21 @@ std::optional<double> LabelReader::convert_tags(std::size_t row, ColumnInput& in
   if (!names) return convert_text(text, row, input);
   if (names->empty()) return kNoLabel;
 
+  // All unknown tags have the number after the last class. Those of one row need different
+  // numbers, so that each counts as an error.
+  const bool has_names = !recipe_.classes.empty();
+  const auto unknown = static_cast<double>(recipe_.classes.size() + 1);
+  double next_unknown = unknown;
+
   tags_.clear();
   for (const std::string& name : *names) {
     const std::optional<double> tag = convert_text(name, row, input);
-    if (tag && !std::isnan(*tag)) tags_.push_back(*tag);
+    if (!tag || std::isnan(*tag)) continue;
+    tags_.push_back(has_names && *tag == unknown ? next_unknown++ : *tag);
   }
   if (tags_.empty()) return kNoLabel;
 
-  // Two spellings of a tag have the same number, and so do all unknown tags.
+  // Two spellings of a tag have the same number.
   std::ranges::sort(tags_);
   const auto repeats =
       std::ranges::unique(tags_, {}, [](double tag) { return static_cast<float>(tag); });

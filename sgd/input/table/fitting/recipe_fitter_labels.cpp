@@ -103,11 +103,18 @@ LabelOccurrences count_single_tags(const LabelOccurrences& labels, char decimal_
 
 }  // namespace
 
-/// Makes the labels tags if stats_ has a row with several, and returns true if it has done so.
-/// Until then, the conversion counts each such list as one label. Fails if the user has chosen a
-/// loss for numbers.
+/// Makes the labels tags if stats_ has a row with several. Until then, the conversion counts each
+/// such list as one label. Returns true if Recipe::has_tags has changed. Fails if the user has
+/// chosen a loss for numbers.
 Result<bool> RecipeFitter::detect_tags() {
-  if (recipe_.has_tags) return false;
+  if (profile_.has_tags) return false;
+
+  // A shard with only empty lists keeps its rows, because other shards may show that the labels are
+  // tags. Its profile leaves that question open.
+  const bool awaits_tags = is_shard_ && stats_.has_label_lists && stats_.labels.empty() &&
+                           !is_regression(options_.label_kind);
+  if (std::exchange(recipe_.has_tags, awaits_tags) != awaits_tags) return true;
+
   const auto names = std::views::keys(stats_.labels);
   const auto list = std::ranges::find_if(names, has_several_labels);
   if (list == names.end()) return false;
