@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import dataclass
+from itertools import pairwise
 from numbers import Number
 
 import numpy as np
@@ -128,14 +129,11 @@ class ClassEncoding:
         spellings = {label: name for label in unknown for name in find_spellings([label], classes, fold_class).values()}
         return np.array([spellings.get(label, label) for label in labels.tolist()], object) if spellings else y
 
-    def mark_tags(self, y: np.ndarray) -> np.ndarray:
-        """Return a row of 0 and 1 for each element of y, with a column per class, and a last one for unknown tags."""
+    def to_tag_sets(self, y: np.ndarray) -> np.ndarray:
+        """Return a vector with the set of tags of each element of y, spelled as the classes are."""
         lists = TagLists.from_targets(y)
-        index_of_class = {value: index for index, value in enumerate(self.classes.tolist())}
         tags = np.asarray(self.respell(lists.values)).tolist()
-        marks = np.zeros((len(y), len(self.classes) + 1), bool)
-        marks[lists.rows, [index_of_class.get(tag, -1) for tag in tags]] = True
-        return marks
+        return np.fromiter((set(tags[start:end]) for start, end in pairwise(lists.starts)), object, len(y))
 
     def encode(self, y: np.ndarray, is_multilabel: bool = False) -> np.ndarray | TagLists:
         """Return the label, or the labels, of each element of y. Raise ValueError if one is not a class."""

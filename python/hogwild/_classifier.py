@@ -8,9 +8,8 @@ import numpy as np
 from numpy.typing import ArrayLike
 from scipy.special import expit, log_expit, log_softmax, logit, softmax
 from sklearn.base import ClassifierMixin
-from sklearn.metrics import accuracy_score
 from sklearn.utils.metaestimators import available_if
-from sklearn.utils.validation import check_is_fitted
+from sklearn.utils.validation import check_consistent_length, check_is_fitted
 
 from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
@@ -385,9 +384,15 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         lists = read_lists(y)
         if lists is None and np.shape(y)[1:] == self.classes_.shape:  # y has indicators, as `predict` returns them
             return super().score(X, y, sample_weight)
-        actual = self._encoding.mark_tags(np.ravel(y) if lists is None else lists)
-        predicted = np.pad(self.predict(X), [(0, 0), (0, 1)])  # an unknown tag is never predicted
-        return float(accuracy_score(actual, predicted, sample_weight=sample_weight))
+        actual = self._encoding.to_tag_sets(np.ravel(y) if lists is None else lists)
+        predicted = self._reduce_scores(X, self._choose_tag_sets)
+        check_consistent_length(actual, predicted, sample_weight)
+        return float(np.average(actual == predicted, weights=sample_weight))
+
+    def _choose_tag_sets(self, scores: np.ndarray) -> np.ndarray:
+        """Return a vector with the set of predicted tags for each row of `scores`."""
+        tag_sets = (set(self.classes_[marks == 1].tolist()) for marks in self._choose_classes(scores))
+        return np.fromiter(tag_sets, object, len(scores))
 
     def _set_loaded_model(self, model: Model, feature_names: FeatureNames) -> None:
         self._set_classes(ClassEncoding.from_model(model))

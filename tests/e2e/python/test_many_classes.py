@@ -68,6 +68,17 @@ def test_predict_holds_the_scores_of_one_block_of_a_matrix(path, tmp_path):
     assert call_within_limit(model.predict, X).tolist() == expected.tolist()
 
 
+def test_the_score_of_tags_holds_the_predictions_of_one_batch(path, titles, tmp_path):
+    fields = read_archive(path.read_bytes())
+    (tmp_path / "tags.model").write_bytes(write_archive(fields | {"is_multilabel": True, "state": None}))
+    model = HogwildClassifier.load(tmp_path / "tags.model")
+    model.intercept_ -= np.median(model.decision_function(titles).max(axis=1))  # A row then gets few tags.
+
+    tags = [tuple(model.classes_[marks == 1]) for marks in model.predict(titles)]
+    tags[::4] = [("new", "tags")] * (ROWS // 4)
+    assert call_within_limit(model.score, titles, tags) == 0.75
+
+
 def test_the_weights_of_one_class_need_no_other_class(path):
     model = HogwildClassifier.load(path)
     weights = call_within_limit(model.get_weights, "c7")
