@@ -2,8 +2,9 @@
 
 import sys
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
+import numpy as np
 import pyarrow as pa
 from drawn_jobs import draw_job
 
@@ -64,6 +65,21 @@ def draw_problem(seed):
     """Returns the Problem of the random job of `seed`, with all its batches as one table."""
     job = draw_job(seed)
     return make_problem(f"random job {seed}", pa.concat_tables(job.batches), job.test, job.options)
+
+
+def draw_tag_problem(seed):
+    """Returns the Problem of `seed` with lists of tags as its labels. Many rows have no tags."""
+    problem = draw_problem(seed)
+    rows = pa.concat_tables([problem.train, problem.test])
+    is_high = rows["label"].to_pandas().rank(pct=True).to_numpy() > 0.7
+    noisy_x = rows["x"].to_numpy() + np.random.RandomState([seed, 3]).normal(size=len(rows))
+    marks = np.transpose([is_high, noisy_x > 0.8, noisy_x > 2])
+    tags = pa.array([np.compress(row, ["high", "large x", "très large"]).tolist() for row in marks])
+
+    rows = rows.set_column(rows.column_names.index("label"), "label", tags)
+    kinds = {name: kind for name, kind in problem.kinds.items() if kind != "exposure"}
+    train, test = rows[: len(problem.train)], rows[len(problem.train) :]
+    return replace(problem, name=f"{problem.name} with tags", train=train, test=test, loss="logistic", kinds=kinds)
 
 
 def list_recorded_names():

@@ -18,7 +18,7 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 from job_runner import to_json, to_pandas
-from problems import draw_problem, list_recorded_names, read_recorded_problem
+from problems import draw_problem, draw_tag_problem, list_recorded_names, read_recorded_problem
 from variants import FORMATS, ROUTES, Trainer, Variant, draw_variants
 
 from hogwild import HogwildClassifier, HogwildRegressor
@@ -32,6 +32,7 @@ pytestmark = pytest.mark.filterwarnings(
 CHOSEN_SEEDS = os.environ.get("E2E_EQUIVALENCE")
 VARIANTS_PER_SEED = 8 if CHOSEN_SEEDS else 4
 RANDOM_SEEDS = [0, 4, 5, 11]
+TAG_SEEDS = [5]
 RECORDED_JOBS = ["default/storms", "default/polls", "default/film-ratings", "ids/students", "text/movie-titles"]
 
 # The relative difference in loss that remains for the same λ. It comes from the solver, and from hashed categories.
@@ -189,6 +190,11 @@ def test_the_usual_seeds_have_a_tiny_sample_in_every_format_and_on_every_route()
 @pytest.mark.parametrize("seed", list_seeds(RANDOM_SEEDS))
 def test_every_variant_of_a_random_job_gives_the_same_model(seed, tmp_path, swarm):
     assert_equivalence(draw_problem(seed), seed, tmp_path, swarm)
+
+
+@pytest.mark.parametrize("seed", list_seeds(TAG_SEEDS))
+def test_every_variant_of_a_job_with_tags_gives_the_same_model(seed, tmp_path, swarm):
+    assert_equivalence(draw_tag_problem(seed), seed, tmp_path, swarm)
 
 
 @pytest.mark.extended

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 from drawn_columns import pick
 from expected_metrics import to_class_names
@@ -106,7 +107,9 @@ class Trainer:
         self._count += 1
         model = self.directory / f"{self._count}.model"
         rows = self.problem.train.take(np.random.RandomState(variant.seed).permutation(len(self.problem.train)))
-        if variant.sorted_by:
+        if variant.sorted_by == "label" and pa.types.is_list(rows["label"].type):
+            rows = rows.take(pc.sort_indices(pc.list_value_length(rows["label"])))
+        elif variant.sorted_by:
             rows = rows.sort_by([(variant.sorted_by, "ascending")])
 
         self._record([], f"export E2E_SHRINK_INPUT_SIZES={variant.divisor}  # {variant}")
