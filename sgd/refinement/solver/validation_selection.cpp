@@ -39,8 +39,11 @@ void validate_repeated_rows_by_position(Fit& fit) {
 
 /// Returns the λ at the position 0 of the search's grid. The models that get a score factor rarely
 /// need as large a λ as other models, so their grid lies one step lower, which saves a trial.
+/// The state decides and not the plan, because a stored search may have begun without a factor, and
+/// its trials must keep their positions.
 double find_grid_origin(const Fit& fit) {
-  return fit.problem().l2 / (fit.plan().scales_scores ? LambdaSearch::kFactor : 1.0);
+  const bool is_lower = fit.state().function.tries_score_factors;
+  return fit.problem().l2 / (is_lower ? LambdaSearch::kFactor : 1.0);
 }
 
 /// Returns the λ at the position `step` of the search's geometric grid.
