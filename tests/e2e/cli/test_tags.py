@@ -93,6 +93,13 @@ def test_fasttext_lines_give_the_same_model_however_they_are_written(swarm, patt
     assert train(swarm.write("other.txt", to_fasttext(rows, pattern))).read_bytes() == usual.read_bytes()
 
 
+@pytest.mark.parametrize("space", ["\u00a0", "\u3000"], ids=["no_break", "ideographic"])
+def test_other_spaces_also_end_a_label_of_fasttext(swarm, space):
+    lines = to_fasttext(make_rows(sizes=(1, 2)))
+    other = swarm.write("other.txt", [line.replace(" ", space) for line in lines])
+    assert train(other).read_bytes() == train(swarm.write("usual.txt", lines)).read_bytes()
+
+
 def test_one_label_per_row_is_a_class(swarm):
     rows = make_rows(sizes=[1])
     repeated = [(tags * 2, text) for tags, text in rows]
@@ -138,7 +145,9 @@ def test_each_unknown_tag_counts_as_an_error_even_beside_two_known_tags(swarm):
     test = swarm.write("test.jsonl", to_jsonl([*rows[:3], (["a", "x", "y"], "two")]))
     model = swarm.directory / "model"
     result = trained(swarm.write("t.jsonl", to_jsonl(rows)), "--test", test, "--model", model)["result"]
-    predicted = json.loads(hogwild("predict", model, test, "--output", swarm.directory / "out", "--json").stdout)
+    prediction = hogwild("predict", model, test, "--output", swarm.directory / "out", "--json")
+    predicted = json.loads(prediction.stdout)
+    assert '2 tags that training did not have, such as "x" in line 4' in prediction.stderr
     assert (result["test_accuracy"], predicted["unknown_labels"]) == (0.75, 2)
     for metrics in result["metrics"], predicted["metrics"]:
         assert metrics["micro_f1"] == pytest.approx(2 * 6 / (2 * 6 + 2))  # Six tags are found, and two are missed.

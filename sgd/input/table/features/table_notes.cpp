@@ -313,6 +313,14 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
   if (stats.labels.empty()) return notes;
   std::uint64_t count = 0;
   for (const auto& [label, occurrences] : stats.labels) count += occurrences.count;
+  if (recipe.has_tags) {
+    // A row can have several unknown tags, and its field also has known ones.
+    const auto& [tag, occurrences] = *stats.labels.begin();
+    notes.push_back(fmt::format("found {} that training did not have, such as {} in {}",
+                                format_count(count, "tag"), quote_value(tag),
+                                occurrences.format_place()));
+    return notes;
+  }
   notes.push_back(fmt::format("{} of {} labels did not occur in training, {}; the classes are {}",
                               count, stats.rows, stats.labels.begin()->second.format_example(),
                               format_name_list(recipe.classes)));

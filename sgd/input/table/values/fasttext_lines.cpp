@@ -10,15 +10,28 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The characters between the words of a line, as in fastText.
-constexpr std::string_view kFastTextBlanks = " \t\v\f\r";
+/// The characters between the words of a line: fastText's, the no-break space and the ideographic
+/// space. The last two look like a space, and would silently join a label with the text.
+constexpr std::array<std::string_view, 7> kFastTextBlanks{" ",  "\t",     "\v",    "\f",
+                                                          "\r", "\u00a0", "\u3000"};
+
+/// Returns the start of `text` up to its first blank.
+std::string_view find_first_word(std::string_view text) {
+  std::string_view rest = text;
+  const auto is_next = [&](std::string_view blank) { return rest.starts_with(blank); };
+  while (!rest.empty() && std::ranges::none_of(kFastTextBlanks, is_next)) rest.remove_prefix(1);
+  return text.substr(0, text.size() - rest.size());
+}
 
 /// Returns the position of the first word of `line` that is a label, or npos.
 std::size_t find_fasttext_label(std::string_view line) {
   // A search for the prefix's first character is the fastest, because texts have few underscores.
   for (std::size_t at = line.find('_'); at != std::string_view::npos; at = line.find('_', at + 1)) {
-    const bool starts_word = at == 0 || kFastTextBlanks.contains(line[at - 1]);
-    if (starts_word && line.substr(at).starts_with(kFastTextPrefix)) return at;
+    if (!line.substr(at).starts_with(kFastTextPrefix)) continue;
+    const auto precedes = [&](std::string_view blank) {
+      return line.substr(0, at).ends_with(blank);
+    };
+    if (at == 0 || std::ranges::any_of(kFastTextBlanks, precedes)) return at;
   }
   return std::string_view::npos;
 }
@@ -52,7 +65,7 @@ std::array<std::string_view, 2> FastTextSplitter::split(std::string_view line) {
     if (!trim(line.substr(0, at)).empty()) earlier_text += line.substr(0, at);
     line.remove_prefix(at + kFastTextPrefix.size());
 
-    const std::string_view label = line.substr(0, line.find_first_of(kFastTextBlanks));
+    const std::string_view label = find_first_word(line);
     if (!label.empty()) labels_.push_back(label);
     line.remove_prefix(label.size());
   }
