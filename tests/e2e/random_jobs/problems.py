@@ -70,7 +70,7 @@ def draw_problem(seed):
 def draw_tag_problem(seed):
     """Returns the Problem of `seed` with lists of tags as its labels. Many rows have no tags."""
     problem = draw_problem(seed)
-    rows = pa.concat_tables([problem.train, problem.test])
+    rows = pa.concat_tables([problem.train, problem.test], promote_options="default")  # The test has no weights.
     is_high = rows["label"].to_pandas().rank(pct=True).to_numpy() > 0.7
     noisy_x = rows["x"].to_numpy() + np.random.RandomState([seed, 3]).normal(size=len(rows))
     marks = np.transpose([is_high, noisy_x > 0.8, noisy_x > 2])
@@ -78,7 +78,7 @@ def draw_tag_problem(seed):
 
     rows = rows.set_column(rows.column_names.index("label"), "label", tags)
     kinds = {name: kind for name, kind in problem.kinds.items() if kind != "exposure"}
-    train, test = rows[: len(problem.train)], rows[len(problem.train) :]
+    train, test = rows[: len(problem.train)], rows[len(problem.train) :].select(problem.test.column_names)
     return replace(problem, name=f"{problem.name} with tags", train=train, test=test, loss="logistic", kinds=kinds)
 
 
