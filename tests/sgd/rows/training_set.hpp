@@ -33,8 +33,15 @@ inline RowMatrix copy_matrix(const RowMatrix& rows) {
 /// Returns a copy of `rows` as the only batch.
 inline Batches to_batches(const RowBatch& rows) {
   Batches batches;
-  batches.push_back({rows.name, copy_matrix(rows.rows), rows.label, rows.extra_labels, rows.weight,
-                     rows.feature_count, rows.array_columns, rows.skipped_lines});
+  batches.push_back({.name = rows.name,
+                     .rows = copy_matrix(rows.rows),
+                     .label = rows.label,
+                     .extra_labels = rows.extra_labels,
+                     .is_multilabel = rows.is_multilabel,
+                     .weight = rows.weight,
+                     .feature_count = rows.feature_count,
+                     .array_columns = rows.array_columns,
+                     .skipped_lines = rows.skipped_lines});
   return batches;
 }
 
