@@ -38,6 +38,18 @@ def test_a_tall_file_of_copies_gets_the_penalty_of_its_distinct_rows(swarm, copi
     assert repeated["settings"]["lambda"] == pytest.approx(distinct["settings"]["lambda"], rel=0.2)
 
 
+def test_rare_columns_that_nearly_coincide_do_not_delay_a_tall_regression(swarm):
+    random = np.random.default_rng(0)
+    x = np.hstack([random.normal(size=(TALL_ROWS, 5)), random.random((TALL_ROWS, 24)) < 1e-4]).astype("f4")
+    x[:, 6::2] = np.maximum(x[:, 5::2], random.random((TALL_ROWS, 12)) < 2e-5)
+    y = x @ random.normal(0, 4, size=29) + random.normal(0, 0.05, TALL_ROWS)
+
+    result = train_on_arrays(swarm, x, y)["result"]
+    exact = train_on_arrays(swarm, x, y, "--lambda", 0)["result"]
+    assert result["exact_passes"] <= 6
+    assert result["train_loss"] == pytest.approx(exact["train_loss"], rel=0.1 * 30 / TALL_ROWS)
+
+
 def write_phrases(swarm, name, rows):
     """Writes short texts of four topics. Half of the words belong to the topic of their text."""
     random = np.random.default_rng(rows)
