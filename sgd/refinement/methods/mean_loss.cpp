@@ -395,13 +395,21 @@ ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool 
 Census MeanLoss::take_census() {
   const auto count_rows = [&](bool is_sampled) {
     request_.is_second_sample = is_sampled;
-    return read_census(run_pass(PassKind::kCensus).scalars, size_);
+    const PassSums totals = run_pass(PassKind::kCensus);
+    request_.is_second_sample = false;  // It would also move the sample of later Hessians.
+    return read_census(totals.scalars, size_);
   };
+
+  // A sample that settles the number of observations also shows whether they have repeats.
+  // Test: test_a_tall_problem_with_one_category_reaches_its_minimum.
   const auto rows = static_cast<double>(size_.rows);
-  const bool is_settled =
-      may_sample_census(problem_) && has_few_copies(count_rows(/*is_sampled=*/true), size_);
-  Census census =
-      is_settled ? Census{.effective_sample_size = rows} : count_rows(/*is_sampled=*/false);
+  const bool is_sampled = may_sample_census(problem_);
+  Census census = count_rows(is_sampled);
+  if (is_sampled && has_few_copies(census, size_)) {
+    census.effective_sample_size = rows;
+  } else if (is_sampled) {
+    census = count_rows(/*is_sampled=*/false);
+  }
 
   // The census may take whole sample weights for frequencies. But an exposure may have any unit,
   // and so does not count observations.

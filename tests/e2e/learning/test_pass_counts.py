@@ -50,6 +50,18 @@ def test_rare_columns_that_nearly_coincide_do_not_delay_a_tall_regression(swarm)
     assert result["train_loss"] == pytest.approx(exact["train_loss"], rel=0.1 * 30 / TALL_ROWS)
 
 
+def test_a_tall_problem_with_one_category_reaches_its_minimum(swarm):
+    # The model is too large for the evidence, and its validation rows must not be whole categories.
+    random = np.random.default_rng(1)
+    shops = random.integers(520, size=530_000)
+    labels = random.random(len(shops)) < random.beta(2, 2, size=520)[shops]
+    lines = (f"{label:d} {shop + 1}:1\n" for label, shop in zip(labels.tolist(), shops.tolist()))
+    result = trained(swarm.write("train.svm", lines), "--threads", 1, "--seed", 1)["result"]
+
+    rates = (np.bincount(shops, labels) / np.bincount(shops))[shops]
+    assert result["train_loss"] == pytest.approx(-np.log(np.where(labels, rates, 1 - rates)).mean(), rel=5e-4)
+
+
 def write_phrases(swarm, name, rows):
     """Writes short texts of four topics. Half of the words belong to the topic of their text."""
     random = np.random.default_rng(rows)
