@@ -111,13 +111,16 @@ void Minimizer::record_prediction(double predicted_gain, Descent& descent) {
 // gain that is large for the objective then does not improve the predictions.
 // Test: test_a_model_that_separates_its_rows_takes_few_passes.
 double Minimizer::measure_slack(const Tolerance& tolerance) const {
-  if (!tolerance.best_validation_loss || !is_rough_search(problem_, plan_)) return 1.0;
+  // If trials ended sooner, a smaller λ would win just by continuing their work.
+  // Test: test_a_model_that_separates_its_rows_is_not_overfitted_by_unfinished_trials.
+  const bool is_trial = loss_.function().validation != Validation::kNone;
+  if (is_trial || !tolerance.best_validation_loss || !is_rough_search(problem_, plan_)) return 1.0;
 
-  // With these factors, both a trial (which forces a step) and the last steps end at a gain of
-  // 0.2 % of the validation loss. That share and the limit are heuristics.
-  constexpr double kMaxSlack = 32;
-  const double factor = tolerance.forces_step ? 0.5 : 2.0;
-  const double slack = factor * *tolerance.best_validation_loss / scale();
+  // The last steps end at a gain of 0.2 % of the validation loss. But the first steps for the
+  // validation rows overshoot, and with a tiny λ it takes many small gains to undo that. A limit of
+  // 32 raised the test loss of real texts by up to a third.
+  constexpr double kMaxSlack = 4;
+  const double slack = 2.0 * *tolerance.best_validation_loss / scale();
   return slack > 1.0 ? std::min(slack, kMaxSlack) : 1.0;
 }
 

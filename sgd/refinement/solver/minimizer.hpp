@@ -7,8 +7,9 @@
 namespace hogwild::sgd {
 
 /// Returns true for the search for λ of a large, sparse logistic model. Such a model may nearly
-/// separate its rows, so it limits its steps, and measures its gains against the validation loss.
-/// A search with several folds, or from zero weights, must be more exact; see plan_lbfgs().
+/// separate its rows, so it limits its steps, and the final fit measures its gains against the
+/// validation loss. A search with several folds, or from zero weights, must be more exact; see
+/// plan_lbfgs().
 [[nodiscard]] bool is_rough_search(const Problem& problem, const SolverPlan& plan);
 
 /// Minimizes F(x) = loss(x) + l2/2·‖w‖² + l1·‖w‖₁ by a line search method (Nocedal and Wright 2006,
