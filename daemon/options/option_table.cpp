@@ -413,7 +413,7 @@ constexpr OptionSpec kOptions[] = {
      "on text. With --top, only the listed classes are explained.",
      member_target<&PredictOptions::contributions>()},
     {"words", "K", kPredictCommand, {}, "off",
-     "Also print the K words most for and against the prediction. Each word or n-gram of the row's "
+     "Also print the top K words for and against the result. Each word or n-gram of the row's "
      "text has its part of the score. These parts and a rest add up to the text's contribution. "
      "With --top, each listed class is explained. Requires a model that reads text.",
      member_target<&PredictOptions::words>(), ValueRange{1, 1000}},

@@ -125,7 +125,7 @@ BOOST_AUTO_TEST_CASE(invalid_contents_are_rejected_even_without_checksums) {
   constexpr std::size_t kExtras = kLabels + 2 * 8;
   BOOST_TEST(load_error(original) == "accepted");
   BOOST_TEST(with(8, 8U).starts_with("the row file has version 8; expected version 13; recreate"));
-  BOOST_TEST(with(8, 14U).contains("newer version of hogwild; upgrade"));
+  BOOST_TEST(with(8, 15U).contains("newer version of hogwild; upgrade"));
   BOOST_TEST(with(kLengths, 3U).contains("inconsistent"));
   BOOST_TEST(with(kExtras, 2U).contains("inconsistent"));
   BOOST_TEST(with(kFeatures + 4, 0U) ==
