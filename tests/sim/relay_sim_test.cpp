@@ -1,6 +1,7 @@
 // Tests the passes of models whose requests consist of many chunks, which the members relay.
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -169,6 +170,23 @@ BOOST_AUTO_TEST_CASE(a_pass_on_slow_links_takes_as_long_as_a_few_vectors) {
   await_started_sums(cluster, cluster.started_sums() + 1);
   const double vector_s = static_cast<double>(sizeof(float) * weights) / kBytesPerSecond;
   BOOST_TEST(sgd::seconds_between(start, cluster.now()) < 4 * vector_s);
+}
+
+// A binary tree of 16 members has four levels below its root, and a shallow tree has two. Each
+// level takes between three and four round trips in the simulator.
+BOOST_AUTO_TEST_CASE(a_pass_among_distant_members_takes_few_round_trips) {
+  constexpr auto kMeanRoundTrip = 75ms;
+  constexpr int kPasses = 3;
+  SimOptions options = make_relayed_job(kLargeRows, 16);
+  options.delay = kMeanRoundTrip / 3;
+  StartedCluster cluster(options);
+  await_later_gradient(cluster);
+
+  const Instant start = cluster.now();
+  await_started_sums(cluster, cluster.started_sums() + kPasses);
+  const double round_trips = sgd::seconds_between(start, cluster.now()) /
+                             std::chrono::duration<double>(kMeanRoundTrip).count();
+  BOOST_TEST(round_trips / kPasses < 10);
 }
 
 BOOST_AUTO_TEST_CASE(the_first_snapshot_of_a_large_model_leaves_out_its_zeros) {

@@ -258,7 +258,7 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
       relayed.push_back(std::move(share));
     }
   }
-  const std::size_t children = count_children(format_, /*is_root=*/true);
+  const std::size_t children = count_children(format_, local_.peers(), /*is_root=*/true);
   std::ranges::move(split_into_subtrees(relayed, children), std::back_inserter(subtrees));
 
   for (Subtree& subtree : subtrees) sum.add(start_branch(std::move(subtree), now, out));

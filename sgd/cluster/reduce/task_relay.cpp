@@ -94,7 +94,8 @@ void TaskRelay::connect_children(Instant now, RunOutbox& out) {
   shares.erase(shares.begin());  // The first share is this member's own.
   std::erase_if(shares, [&](const Share& each) { return !local_.peers().contains(each.member); });
 
-  for (Subtree& subtree : split_into_subtrees(shares, count_children(format_, /*is_root=*/false))) {
+  const std::size_t children = count_children(format_, local_.peers(), /*is_root=*/false);
+  for (Subtree& subtree : split_into_subtrees(shares, children)) {
     RelayedTask task{
         .shares = encode(subtree), .parent_task = chunks_, .request_offset = request_offset};
     children_.push_back({.branch = connect_branch(local_, format_, std::move(subtree), now, out),

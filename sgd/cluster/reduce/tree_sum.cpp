@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <chrono>
 #include <iterator>
 #include <utility>
 
@@ -74,11 +75,19 @@ void Branch::update_wait(Instant now) {
 }
 
 // A pass of a large model takes as long as the copies of its vectors that cross one link, so two
-// children are fastest. A pass of a small model takes one round trip per level, and favours a
-// shallow tree. At the threshold, a vector takes a few round trips of a local network.
-std::size_t count_children(const ReduceFormat& format, bool is_root) {
+// children are fastest. With a small model or distant members, the round trips of each level take
+// longer than the bytes, which favours a shallow tree.
+std::size_t count_children(const ReduceFormat& format, const Peers& peers, bool is_root) {
   constexpr std::size_t kMinWeightsForBinaryTree = 1U << 16U;
-  if (format.spec && format.spec->layout().sum_count() >= kMinWeightsForBinaryTree) return 2;
+  constexpr double kWeightsPerSecond = 3e7;  // floats on a link of 1 Gbit/s
+  const std::size_t weights = format.spec ? format.spec->layout().sum_count() : 0;
+  const std::chrono::duration<double> sending_time(static_cast<double>(weights) /
+                                                   kWeightsPerSecond);
+
+  // Only the best round trips count, because a full link or a busy CPU prolongs the others.
+  const bool has_near_peer =
+      !peers.filter([&](const Peer& peer) { return peer.best_round_trip < sending_time; }).empty();
+  if (weights >= kMinWeightsForBinaryTree && has_near_peer) return 2;
   return is_root ? kTreeDegree : kTreeDegree - 1;
 }
 

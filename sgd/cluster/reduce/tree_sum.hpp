@@ -56,8 +56,10 @@ struct BranchResult {
   Subtree missing;
 };
 
-/// Returns the most children that the root, or another member, has in a reduction for `format`.
-[[nodiscard]] std::size_t count_children(const ReduceFormat& format, bool is_root);
+/// Returns the most children that a member with these `peers` has in a reduction for `format`.
+/// Members need not agree on it, because each divides only its own subtree.
+[[nodiscard]] std::size_t count_children(const ReduceFormat& format, const Peers& peers,
+                                         bool is_root);
 
 /// Splits `shares` into at most `count` subtrees of nearly equal size.
 [[nodiscard]] std::vector<Subtree> split_into_subtrees(std::span<const Share> shares,
