@@ -474,7 +474,7 @@ float Worker::estimate_pace() const {
 // A step is proportional to s/G for s workers, and G grows only with √updates. The first steps of
 // 100 workers would thus be 100 times as long as those of one. Each worker's model would jump far
 // beyond the optimum of every row, and its gradients would be mostly noise. The factor
-// √(updates/T), with T = (4·s)², holds s/G at a safe level until G has grown.
+// √(updates/T), with T = 16·(s − 8)², holds s/G at a safe level until G has grown.
 // Source: the gradual warm-up for large batches (Goyal et al. 2017).
 double Worker::choose_warm_up(double updates) const {
   // Both values were found by trial, with 16 to 300 workers on clicks, texts and a table.
