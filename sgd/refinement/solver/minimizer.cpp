@@ -10,6 +10,10 @@
 namespace hogwild::sgd {
 
 bool is_rough_search(const Problem& problem, const SolverPlan& plan) {
+  // Many pairs of λ and a score factor are about equally good. Rough steps would let the start of
+  // the search choose among them, so that a resumed run could end with a worse model.
+  if (plan.scales_scores) return false;
+
   return plan.method == Method::kDiagonalLbfgs && plan.selection == L2Selection::kValidation &&
          plan.fold_count == 1 && !plan.starts_from_zero && traits(problem.loss).has_probabilities();
 }

@@ -62,26 +62,27 @@ def test_a_tall_problem_with_one_category_reaches_its_minimum(swarm):
     assert result["train_loss"] == pytest.approx(-np.log(np.where(labels, rates, 1 - rates)).mean(), rel=5e-4)
 
 
-def write_phrases(swarm, name, rows, length=12, topical_share=0.5, vocabulary=3000):
-    """Writes short texts of four topics. A share of the words belongs to the topic of their text."""
+def write_phrases(swarm, name, rows, topical_share, vocabulary):
+    """Writes short texts of two topics. A share of the words belongs to the topic of their text."""
     random = np.random.default_rng(rows)
-    topics = random.integers(4, size=rows)
-    words = (vocabulary ** random.random((rows, length))).astype(int)
+    topics = random.integers(2, size=rows)
+    words = (vocabulary ** random.random((rows, 12))).astype(int)
     is_topical = random.random(words.shape) < topical_share
-    words = np.where(is_topical, vocabulary + 4 * words + topics[:, None], words)
+    words = np.where(is_topical, vocabulary + 2 * words + topics[:, None], words)
     lines = (f"topic{topic},{' '.join(f'w{word}' for word in row)}\n" for topic, row in zip(topics, words))
     return swarm.write(name, ["label,text\n", *lines])
 
 
+def train_on_phrases(swarm, **shape):
+    train, test = write_phrases(swarm, "train.csv", 12_000, **shape), write_phrases(swarm, "test.csv", 4000, **shape)
+    return trained(train, "--test", test, "--ngrams", 2, "--threads", 1, "--seed", 2)["result"]
+
+
 def test_a_model_that_separates_its_rows_takes_few_passes(swarm):
-    train, test = write_phrases(swarm, "train.csv", 8000), write_phrases(swarm, "test.csv", 4000)
-    result = trained(train, "--test", test, "--ngrams", 2, "--threads", 1, "--seed", 2)["result"]
-    assert result["exact_passes"] <= 20
-    assert result["test_loss"] < 0.018
+    result = train_on_phrases(swarm, topical_share=0.2, vocabulary=3000)
+    assert result["exact_passes"] <= 33
+    assert result["test_loss"] < 0.195
 
 
 def test_a_model_that_separates_its_rows_is_not_overfitted_by_unfinished_trials(swarm):
-    shape = {"length": 8, "topical_share": 0.6, "vocabulary": 1000}
-    train, test = write_phrases(swarm, "train.csv", 8000, **shape), write_phrases(swarm, "test.csv", 20_000, **shape)
-    result = trained(train, "--test", test, "--ngrams", 2, "--threads", 1, "--seed", 1)["result"]
-    assert result["test_loss"] < 0.015
+    assert train_on_phrases(swarm, topical_share=0.3, vocabulary=30_000)["test_loss"] < 0.125
