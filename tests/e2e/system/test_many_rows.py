@@ -54,10 +54,15 @@ def measure_peak_bytes(swarm, *arguments):
     ids=" ".join,
 )
 def test_memory_does_not_grow_with_the_rows(swarm, options):
-    few, many = 2 * MILLION, 8 * MILLION
+    few, many = 3 * MILLION, 8 * MILLION  # Both are far beyond the memory, so all of their rows go to the disk.
     peaks = [measure_peak_bytes(swarm, "train", write_table(swarm, rows), *JOB, *options) for rows in (few, many)]
     assert (peaks[1] - peaks[0]) / (many - few) < 1
     assert max(peaks) < LIMIT_BYTES / 2  # Without room for the page cache, the disk would thrash.
+
+
+@pytest.mark.parametrize("rows", [3 * MILLION // 2, 2 * MILLION])
+def test_rows_that_nearly_fit_leave_room_for_the_page_cache(swarm, rows):
+    assert measure_peak_bytes(swarm, "train", write_table(swarm, rows), *JOB) < 0.8 * LIMIT_BYTES
 
 
 def test_input_of_unknown_size_gives_the_same_model_as_with_enough_memory(swarm):
