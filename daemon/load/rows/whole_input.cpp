@@ -59,6 +59,12 @@ DataResult<void> WholeInput::read() {
   InputReader& reader = rows_.reader();
   auto source_options = reader.make_options(options_.given_recipe(), sgd::Extension::kByValues);
   source_options.finds_names = true;
+  // Nodes that start together fit their recipes independently, and refuse each other unless these
+  // are equal. So the memory of a node must not decide its hash bits.
+  if (options_.is_node() && options_.settings.expect > 1) {
+    source_options.fitting.memory_bytes = UINT64_MAX;
+  }
+
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return std::unexpected(source.error());
   if (auto valid = validate_before_reading(**source, options_, test_); !valid) return valid;
