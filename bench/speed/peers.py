@@ -2,7 +2,8 @@
 
 ids             a million generated rows of 6 numbers and 11 categories, of which the largest has a million levels
 two-threads     the same on two cores. Vowpal Wabbit parses on one thread, and learns on another
-dictionary      150,000 passages of Webster's dictionary: does a passage explain a noun?
+dictionary      150,000 passages of Webster's dictionary: does a passage explain a noun? The test passages are drawn at
+                random. If they come from other entries, hogwild needs the entry as a group column to match the peers
 reviews         150,000 generated texts of about 110 words
 paths           a sixth of the paths of all files in Debian 12, grouped by package
 svmlight        300,000 generated sparse rows with as many weights; `update` continues their model on 100,000 more
