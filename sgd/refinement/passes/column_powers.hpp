@@ -17,10 +17,12 @@ class ColumnPowers {
   /// The number of sums per column: q·x, q·x², and q²·xᵏ for k from 1 to 4.
   static constexpr std::size_t kCount = 6;
 
-  /// Adds a row to the kCount `sums` of a column. A row with x = 0 adds nothing.
-  static void add_row(double q, double x, double* sums) {
-    const double qx = q * x;
-    const double squared = qx * qx;
+  /// Adds a row to the kCount `sums` of a column. A row with x = 0 adds nothing. `Number` is
+  /// double, or a vector of doubles with one lane for each of several columns.
+  template <class Number>
+  static void add_row(double q, Number x, Number* sums) {
+    const Number qx = q * x;
+    const Number squared = qx * qx;
     sums[0] += qx;
     sums[1] += qx * x;
     sums[2] += q * qx;
