@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <boost/sort/pdqsort/pdqsort.hpp>
 #include <cmath>
 #include <cstring>
+#include <numeric>
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
@@ -15,6 +15,14 @@ namespace {
 /// The rows of about one stripe exist twice, and each stripe has a partly filled block.
 constexpr std::size_t kMaxStripes = 12;
 constexpr std::size_t kMinBucketsPerStripe = 12;
+
+constexpr std::size_t kWordsPerCacheLine = 16;
+
+/// Starts to load `words` into the CPU cache. Unless it is inlined, GCC may remove a function that
+/// only prefetches.
+[[gnu::always_inline]] inline void prefetch_words(std::span<const std::uint32_t> words) {
+  for (std::size_t i = 0; i < words.size(); i += kWordsPerCacheLine) __builtin_prefetch(&words[i]);
+}
 
 /// The first words of a record; see RecordFormat.
 struct RecordHead {
@@ -215,11 +223,16 @@ RowSorter::RunWriter::Entries RowSorter::RunWriter::add(std::uint64_t key, std::
   if (format.has_groups) *word++ = labels.groups().empty() ? 0 : labels.groups()[row];
   for (const std::uint32_t output : positives) *word++ = output;
 
-  // The hardware prefetcher cannot track this many buckets, so prefetch the next record's position.
-  constexpr std::size_t kWordsPerCacheLine = 16;
+  // The hardware prefetcher cannot track this many buckets, so prefetch the place of the bucket's
+  // next record, which is probably about as long as this record.
+  constexpr std::size_t kMaxPrefetchedWords = 16 * kWordsPerCacheLine;
   std::uint32_t* const values = format.dense_columns > 0 ? word : word + entries;
+  const auto record_words = static_cast<std::size_t>(values + entries - cursor);
   cursor = values + entries;
-  __builtin_prefetch(cursor + kWordsPerCacheLine, 1);
+  for (std::size_t i = 0; i < std::min(record_words, kMaxPrefetchedWords);
+       i += kWordsPerCacheLine) {
+    __builtin_prefetch(cursor + kWordsPerCacheLine + i, 1);
+  }
   return {.indices = word, .values = {reinterpret_cast<float*>(values), entries}};
 }
 
@@ -256,19 +269,38 @@ std::vector<RowSorter::KeyedRecord> RowSorter::sort_bucket(std::size_t bucket) c
     if (parts[run].block) parts[run].block->prefetch(std::as_bytes(find_records(run, bucket)));
   }
 
-  std::vector<KeyedRecord> records;
-  records.reserve(bucket_sizes_[bucket].rows);
-  for (std::size_t run = 0; run < parts.size(); ++run) {
+  const auto for_each_record = [&](std::size_t run, const auto& visit) {
     for (std::span rest = find_records(run, bucket); !rest.empty();) {
       const RecordHead head = RecordHead::read(rest.data());
-      records.push_back({head.key, rest.data()});
+      visit(KeyedRecord{head.key, rest.data()});
       rest = rest.subspan(format_.count_words(head.measure(format_)));
     }
+  };
+
+  // The keys are uniform, so a counting sort into one bin per record leaves few out of order. The
+  // fraction that find_bucket() discards is the position of a key within its bucket.
+  std::vector<KeyedRecord> records(bucket_sizes_[bucket].rows);
+  const auto find_bin = [bins = records.size(), buckets = bucket_count_](std::uint64_t key) {
+    return static_cast<std::uint32_t>((key >> 32U) * buckets) * bins >> 32U;
+  };
+  std::vector<std::uint32_t> starts(records.size() + 1);
+  for (std::size_t run = 0; run < parts.size(); ++run) {
+    if (run + 1 < parts.size()) prefetch_words(find_records(run + 1, bucket));
+    for_each_record(run, [&](KeyedRecord record) { ++starts[find_bin(record.key) + 1]; });
+  }
+  std::partial_sum(starts.begin(), starts.end(), starts.begin());
+  for (std::size_t run = 0; run < parts.size(); ++run) {
+    for_each_record(run,
+                    [&](KeyedRecord record) { records[starts[find_bin(record.key)]++] = record; });
   }
 
-  // The keys are random, so the branches of std::sort would be mispredicted half of the time.
-  boost::sort::pdqsort_branchless(records.begin(), records.end(),
-                                  [](KeyedRecord a, KeyedRecord b) { return a.key < b.key; });
+  // An insertion sort orders the records within each bin.
+  for (std::size_t i = 1; i < records.size(); ++i) {
+    const KeyedRecord record = records[i];
+    std::size_t to = i;
+    for (; to > 0 && records[to - 1].key > record.key; --to) records[to] = records[to - 1];
+    records[to] = record;
+  }
   return records;
 }
 
