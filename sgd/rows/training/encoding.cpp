@@ -13,13 +13,27 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The features that have a mean. They are frequent, so their indices are small.
+struct CentredFeatures {
+  std::vector<std::uint32_t> indices;
+  /// 1 for each centred index, and otherwise 0. The last element is 0, and stands for all larger
+  /// indices, so that the table stays in the CPU cache.
+  std::vector<std::uint8_t> flags;
+
+  explicit CentredFeatures(std::span<const Encoding::Scale> scales) {
+    for (std::uint32_t index = 0; index < scales.size(); ++index) {
+      if (scales[index].mean != 0.0F) indices.push_back(index);
+    }
+    flags.resize(indices.empty() ? 1 : std::size_t{indices.back()} + 2);
+    for (const std::uint32_t index : indices) flags[index] = 1;
+  }
+};
+
 /// Converts the rows of one batch: it replaces feature ids by indices, centres and scales the
 /// values, and drops the unknown features, which have no index. Not thread-safe.
 class RowEncoder {
  public:
-  /// `centred` lists the indices of the features that have a mean.
-  RowEncoder(const RowMatrix& rows, const Encoding& encoding,
-             std::span<const std::uint32_t> centred)
+  RowEncoder(const RowMatrix& rows, const Encoding& encoding, const CentredFeatures& centred)
       : rows_(rows),
         scales_(encoding.scales),
         centred_(centred),
@@ -28,7 +42,9 @@ class RowEncoder {
                           std::ranges::equal(rows.all_features(), encoding.index.features())) {}
 
   /// Returns true if write_sparse() writes one entry for each stored value of a known feature.
-  [[nodiscard]] bool keeps_known_entries() const { return centred_.empty() && !rows_.is_dense(); }
+  [[nodiscard]] bool keeps_known_entries() const {
+    return centred_.indices.empty() && !rows_.is_dense();
+  }
 
   /// Returns the number of entries that write_sparse() writes for `row`.
   [[nodiscard]] std::size_t count_entries(std::size_t row) const {
@@ -39,9 +55,10 @@ class RowEncoder {
     }
 
     // Each centred feature gets an entry, whether or not the row has that feature.
-    std::size_t count = centred_.size();
-    for_each_known(row, [&](std::uint32_t index, float /*value*/) {
-      count += find_scale(index).mean == 0.0F ? 1U : 0U;
+    const std::span<const std::uint8_t> flags = centred_.flags;
+    std::size_t count = centred_.indices.size();
+    for_each_known(row, [&count, flags](std::size_t index, float /*value*/) {
+      count += 1U - flags[std::min(index, flags.size() - 1)];
     });
     return count;
   }
@@ -58,8 +75,8 @@ class RowEncoder {
     }
 
     std::size_t count = 0;
-    const auto write = [&](std::uint32_t index, float value) {
-      const auto [mean, factor] = find_scale(index);
+    const auto write = [&, scales = scales_](std::uint32_t index, float value) {
+      const auto [mean, factor] = scales[std::min<std::size_t>(index, scales.size() - 1)];
       indices[count] = index;
       values[count] = (value - mean) * factor;
       ++count;
@@ -71,14 +88,19 @@ class RowEncoder {
     // makes their implicit 0 nonzero. Mark the features that are present, and then write the
     // others. The mark is the row number, so it never needs clearing. All features beyond the last
     // centred feature share one extra mark.
-    if (centred_.empty()) return unknown;
-    const std::size_t shared_mark = std::size_t{centred_.back()} + 1;
+    if (centred_.indices.empty()) return unknown;
+    const std::size_t shared_mark = centred_.flags.size() - 1;
     last_row_with_feature_.resize(shared_mark + 1, SIZE_MAX);
+    std::size_t* const marks = last_row_with_feature_.data();
     for (const std::size_t index : std::span(indices, count)) {
-      last_row_with_feature_[std::min(index, shared_mark)] = row;
+      marks[std::min(index, shared_mark)] = row;
     }
-    for (const std::uint32_t index : centred_) {
-      if (last_row_with_feature_[index] != row) write(index, 0.0F);
+
+    // The entry of a present feature is overwritten by the next entry. A branch would be
+    // unpredictable.
+    for (const std::uint32_t* next = centred_.indices.data(); count < values.size(); ++next) {
+      write(*next, 0.0F);
+      count -= marks[*next] == row ? 1U : 0U;
     }
     return unknown;
   }
@@ -118,9 +140,6 @@ class RowEncoder {
   [[nodiscard]] const std::uint32_t* find_indices(std::size_t row) const {
     return indices_.data() + (rows_.is_dense() ? 0 : rows_.offset(row));
   }
-  [[nodiscard]] Encoding::Scale find_scale(std::size_t index) const {
-    return scales_[std::min(index, scales_.size() - 1)];
-  }
 
   /// Implements write_sparse() for a row that keeps all its entries, if all features have the same
   /// scale. The compiler vectorizes these loops.
@@ -149,24 +168,30 @@ class RowEncoder {
   /// Calls visit(index, value) for the entries of `row` that have an index, and counts the others.
   template <class Visit>
   std::size_t for_each_known(std::size_t row, const Visit& visit) const {
-    const bool skips_zeros = rows_.is_dense();
     std::size_t unknown = 0;
-    const std::uint32_t* next = find_indices(row);
-    for (const float value : rows_.values(row)) {
-      const std::uint32_t index = *next++;
-      if (skips_zeros && value == 0.0F) continue;
+    const auto visit_known = [&](std::uint32_t index, float value) {
       if (index != FeatureIndex::kNoIndex) {
         visit(index, value);
       } else {
         ++unknown;
       }
+    };
+
+    const std::uint32_t* const indices = find_indices(row);
+    const std::span<const float> values = rows_.values(row);
+    if (rows_.is_dense()) {
+      for (std::size_t i = 0; i < values.size(); ++i) {
+        if (values[i] != 0.0F) visit_known(indices[i], values[i]);
+      }
+    } else {
+      for (std::size_t i = 0; i < values.size(); ++i) visit_known(indices[i], values[i]);
     }
     return unknown;
   }
 
   const RowMatrix& rows_;
   std::span<const Encoding::Scale> scales_;
-  std::span<const std::uint32_t> centred_;
+  const CentredFeatures& centred_;
   Array<std::uint32_t> indices_;  ///< Parallel to rows_.all_features().
   bool has_same_columns_;         ///< True if `rows_` is dense, and column j has the index j.
   /// For each index, the last row that had the feature.
@@ -347,11 +372,7 @@ class InputEncoder {
  public:
   InputEncoder(Batches& batches, const Encoding& encoding, RowStore& store,
                const EncodeOptions& options)
-      : batches_(batches), encoding_(encoding), store_(store), options_(options) {
-    for (std::uint32_t index = 0; index < encoding.scales.size(); ++index) {
-      if (encoding.scales[index].mean != 0.0F) centred_.push_back(index);
-    }
-  }
+      : batches_(batches), encoding_(encoding), store_(store), options_(options) {}
 
   Result<EncodedRows> run() && {
     if (const auto listed = list_unseen(); !listed) return std::unexpected(listed.error());
@@ -440,7 +461,7 @@ class InputEncoder {
   const RowSelection kept_rows_{batches_,           options_.holdout, DataSplit::kTrain,
                                 options_.first_row, options_.threads, store_};
   const RowSelection held_out_rows_ = kept_rows_.complement();
-  std::vector<std::uint32_t> centred_;  ///< The indices of the features that have a mean.
+  const CentredFeatures centred_{encoding_.scales};
   std::vector<float> unseen_;
 
   SelectionEncoder kept_{kept_rows_, encoding_, options_};

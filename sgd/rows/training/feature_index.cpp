@@ -175,15 +175,21 @@ Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
     return slots;
   }
 
+  const std::span<const std::uint32_t> table = indices_.span();
+  const auto look_up = [table](std::uint32_t id) {
+    return id < table.size() ? table[id] : kNoIndex;
+  };
+
+  // Lookups in a large table miss the cache, so prefetch the slot of a later feature.
   Array<std::uint32_t> indices(features.size());
-  for (std::size_t i = 0; i < features.size(); ++i) {
-    // Lookups in a large table miss the cache, so prefetch the slot of a later feature.
-    const std::size_t ahead = i + kPrefetchDistance;
-    if (ahead < features.size() && features[ahead] < indices_.size()) {
-      __builtin_prefetch(&indices_[features[ahead]]);
-    }
-    indices[i] = to_index(features[i]);
+  std::uint32_t* const out = indices.data();
+  std::size_t i = 0;
+  for (; i + kPrefetchDistance < features.size(); ++i) {
+    __builtin_prefetch(table.data() +
+                       std::min<std::size_t>(features[i + kPrefetchDistance], table.size()));
+    out[i] = look_up(features[i]);
   }
+  for (; i < features.size(); ++i) out[i] = look_up(features[i]);
   return indices;
 }
 
