@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/sort/spreadsort/integer_sort.hpp>
 #include <cmath>
 #include <set>
 #include <utility>
@@ -436,7 +437,10 @@ std::expected<void, std::string> add_earlier_summary(const InitialModel& initial
 
   // Sort the rare features, so that an update does not inherit their order from an earlier run.
   const auto rare_features = std::span(all.columns.features).subspan(all.columns.entries.size());
-  std::ranges::sort(rare_features, {}, &FeatureSize::id);
+  boost::sort::spreadsort::integer_sort(
+      rare_features.begin(), rare_features.end(),
+      [](const FeatureSize& feature, unsigned bits) { return feature.id >> bits; },
+      [](const FeatureSize& a, const FeatureSize& b) { return a.id < b.id; });
   return {};
 }
 
