@@ -604,8 +604,12 @@ class Table:
             chunks = group.read(needed, sizes.batch_bytes, scanned_share)
             return [end for chunk in chunks for end in _take_ends(chunk, kept_share)]
 
+        # Each thread needs its own memory for decoding, so more threads than cores pay only if they wait for a bucket.
+        is_in_bucket = "://" in self._files[0].name
+        n_threads = _CONCURRENT_FILES if is_in_bucket else min(_CONCURRENT_FILES, len(os.sched_getaffinity(0)))
+
         yield _join(int(is_complete), sum(group.rows for group in self._groups))
-        with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
+        with ThreadPoolExecutor(n_threads) as pool:
             yield from self._encode_chunks(chunk for chunks in pool.map(sample_group, groups) for chunk in chunks)
 
     def read(self, segment: str, flags: str) -> Frames:
