@@ -276,6 +276,7 @@ def test_a_run_with_tags_resumes_from_its_checkpoint(swarm):
 
     second = swarm.start("a", *options)
     assert second.await_own_updates()["run"]["resumed_from"] == run
+    second.await_status(lambda status: status["training"]["epoch"] >= 8, "SGD has learned the tags")
     second.stop_run()
     second.end()
     assert predict(second.out / "model.bin") == ANSWER
