@@ -176,6 +176,9 @@ Result<void> sample_plain_file(SampledFile& file) {
     const std::uint64_t offset = std::max(sampled_end, std::min(place, last_offset));
     const auto segment = align_to_records({file.path, offset, file.bytes - offset}, *file.syntax);
     if (!segment) return std::unexpected(segment.error());
+    // No record starts after this place. Each later place would search the same long line again.
+    if (segment->bytes == 0) break;
+
     TableFileReader reader(file.syntax, *segment, place_bytes);
     if (auto chunk = reader.next()) {
       sampled_end = segment->first + chunk->text.size();
