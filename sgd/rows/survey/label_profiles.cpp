@@ -217,9 +217,9 @@ void code_label_profiles(Codec& codec, LabelProfiles& profiles) {
 
 LabelOrder judge_label_order(std::span<const LabelProfile> profiles) {
   constexpr std::size_t kMinLabels = 10;
-  if (profiles.size() < kMinLabels) return LabelOrder::kUnknown;
+  if (profiles.size() < kMinLabels) return LabelOrder::kUnclear;
   const ProfileComparison comparison(profiles);
-  if (!comparison.has_varying_features()) return LabelOrder::kUnknown;
+  if (!comparison.has_varying_features()) return LabelOrder::kUnclear;
 
   // Rows of the same product or person make neighbouring prices or ages differ like classes. Such
   // labels usually have a trend too.
@@ -231,9 +231,9 @@ LabelOrder judge_label_order(std::span<const LabelProfile> profiles) {
   const Contrast near = comparison.measure_contrast(1);
   const Contrast far = comparison.measure_contrast(profiles.size() / 2);
   if (near.share > kMinRatioOfClasses * far.share) {
-    return near.is_clear() ? LabelOrder::kArbitrary : LabelOrder::kUnknown;
+    return near.is_clear() ? LabelOrder::kArbitrary : LabelOrder::kUnclear;
   }
-  return far.is_clear() ? LabelOrder::kMeaningful : LabelOrder::kUnknown;
+  return far.is_clear() ? LabelOrder::kMeaningful : LabelOrder::kUnclear;
 }
 
 }  // namespace hogwild::sgd

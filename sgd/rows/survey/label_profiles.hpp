@@ -52,7 +52,7 @@ void code_label_profiles(Codec& codec, LabelProfiles& profiles);
 enum class LabelOrder : std::uint8_t {
   kMeaningful,  ///< The features change gradually with the label.
   kArbitrary,   ///< The features tell neighbouring labels apart about as well as distant labels.
-  kUnknown,     ///< The features show no clear relation to the labels.
+  kUnclear,     ///< The features show no clear relation to the labels.
 };
 
 /// Compares the `profiles` of neighbouring and of distant labels.

@@ -51,7 +51,7 @@ TaskGuess guess_task(RowsByLabel counts, std::span<const LabelProfile> profiles)
 
   const LabelOrder order = judge_label_order(profiles);
   if (order == LabelOrder::kArbitrary) return TaskGuess::kClasses;
-  const bool is_unclear = order == LabelOrder::kUnknown && repeated_share >= kMinShareForDoubt;
+  const bool is_unclear = order == LabelOrder::kUnclear && repeated_share >= kMinShareForDoubt;
   return is_unclear ? TaskGuess::kUnclear : TaskGuess::kTargets;
 }
 
