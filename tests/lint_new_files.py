@@ -3,7 +3,7 @@
     python3 tests/lint_new_files.py clang-tidy|deno|mypy [FILE...]
 
 Each run first gives the tool a planted mistake, and fails unless the tool reports it. clang-tidy takes the compiler's
-options from build/compile_commands.json.
+options from build/compile_commands.json, and further options from the variable CLANG_OPTIONS.
 """
 
 import collections
@@ -21,6 +21,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build"
+CLANG_OPTIONS = shlex.split(os.environ.get("CLANG_OPTIONS", ""))
 
 
 def run(*command: str | Path, cwd: Path = ROOT) -> str:
@@ -59,7 +60,7 @@ def run_clang_tidy(files: list[Path]) -> str:
             unit.writelines(f'#include "{file}"\n' for file in members)
             unit.flush()
             settings = (f"--config-file={ROOT / '.clang-tidy'}", f"--header-filter=/({'|'.join(names)})$")
-            return run("clang-tidy-22", "--quiet", *settings, unit.name, "--", *options, cwd=BUILD)
+            return run("clang-tidy-22", "--quiet", *settings, unit.name, "--", *options, *CLANG_OPTIONS, cwd=BUILD)
 
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         return "".join(pool.map(check, (options for _, options in groups), groups.values()))

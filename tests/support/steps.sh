@@ -98,6 +98,11 @@ prepare_pytest() {
   if [ $# -gt 0 ]; then try_pip_install "$1"; fi
 }
 
+# Prints the option that gives Clang the C++ library of the project's compiler. Debian's own g++ may be older.
+print_gcc_option_for_clang() {
+  say "--gcc-install-dir=$(dirname -- "$(${CXX:-c++} -print-libgcc-file-name)")"
+}
+
 install_end_to_end_tools() {
   # netbase creates /etc/hosts.
   try_install_packages curl iproute2 liblinear-tools netbase openssl
