@@ -19,7 +19,7 @@ HIGHLIGHTS = [
     ("ids", "train with defaults", "default", "match"),
     ("dictionary", "train with defaults", "default", "match"),
     ("csv", "train with defaults", "default", "match"),
-    ("ids", "train to the peer's loss", "short", "peer"),
+    ("paths", "train to the peer's loss", "short", "peer"),
     ("predict-csv", "predict", "default", "peer"),
 ]
 

@@ -21,6 +21,17 @@ from .tables import TABLES
 
 DOCUMENTS = "README.md", "docs/performance.md"
 TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
+TASKS = {
+    "train": "train with a given penalty",
+    "search": "train and choose the penalty",
+    "cv": "cross-validate",
+    "update": "update a model",
+    "predict": "predict",
+    "explain": "explain predictions",
+    "load": "open a model and predict a row",
+    "info": "describe a model",
+}
+INTERFACES = {"command": "in a shell", "python": "in Python", "server": "over HTTP", "cluster": "on four nodes"}
 NOT_MEASURED = "*This part has not been measured yet.*"
 
 
@@ -54,7 +65,7 @@ def format_interfaces(results: list[dict]) -> str:
     """Return a table with a row for each task and interface, which summarizes the results of its inputs."""
     groups = defaultdict(list)
     for result in results:
-        groups[f"{result['task']}, {result['interface']}"].append(result)
+        groups[f"{TASKS[result['task']]} {INTERFACES[result['interface']]}"].append(result)
 
     rows = []
     for name, group in sorted(groups.items()):
@@ -63,14 +74,6 @@ def format_interfaces(results: list[dict]) -> str:
         worst_case = f"{worst['input']}; {find_fastest_peer(worst)['program']}"
         rows.append([name, len(group), *ratios, worst_case, format_worst_loss_ratio(group)])
     return format_table(["", "inputs", "median ratio", "worst ratio", "its input and peer", "worst loss ratio"], rows)
-
-
-def format_headline(results: list[dict]) -> str:
-    ratios = list(map(compute_ratio, results))
-    return (
-        f"On one core, hogwild beats the fastest peer in {sum(ratio < 1 for ratio in ratios)} of {len(ratios)} jobs. "
-        f"It takes {statistics.median(ratios):.2f} times that peer's time in the median, and {max(ratios):.1f} at worst."
-    )
 
 
 def write_documents(checkout: Path) -> None:
@@ -87,8 +90,8 @@ def write_documents(checkout: Path) -> None:
             return TABLES[name](store)
         if name in tables.TABLES:
             return tables.TABLES[name](results["peers"]) if results["peers"] else NOT_MEASURED
-        if name in ("interfaces", "headline") and results["interfaces"]:
-            return (format_interfaces if name == "interfaces" else format_headline)(results["interfaces"])
+        if name == "interfaces" and results[name]:
+            return format_interfaces(results[name])
         return format_record(records[name]) if name in records else NOT_MEASURED
 
     def fill_table(match: re.Match) -> str:

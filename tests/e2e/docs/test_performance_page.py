@@ -137,13 +137,12 @@ def test_the_interfaces_are_summarized_by_their_ratios_to_the_fastest_peer(check
 
     python = [("small", 1, 10, 5), ("large", 6, 4, 2), ("wide", 1, 2, 4)]
     write_lines(
-        checkout / INTERFACES, [*(make_result("python", *each) for each in python), make_result("cli", "x", 1, 4)]
+        checkout / INTERFACES, [*(make_result("python", *each) for each in python), make_result("command", "x", 1, 4)]
     )
 
     table = fill_table(checkout, "interfaces")
-    assert "python | 3 | 0.50 | 3.00 | large; b | 2.00 |" in table
-    assert "cli | 1 | 0.25 | 0.25 | x; a |  |" in table
-    assert re.findall(r"\d[\d.]*", fill_table(checkout, "headline")) == ["3", "4", "0.38", "3.0"]
+    assert "predict in Python | 3 | 0.50 | 3.00 | large; b | 2.00 |" in table
+    assert "predict in a shell | 1 | 0.25 | 0.25 | x; a |  |" in table
 
 
 def test_a_missing_result_leaves_all_documents_unchanged(checkout: Path) -> None:
