@@ -143,6 +143,7 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
                                std::size_t datagram_bytes, Instant now) {
   const std::uint64_t sender = message.envelope.sender;
   const membership::Member* member = swim_.members().find(sender);
+  if (member == nullptr) strangers_.record(sender, now);
   if (member == nullptr || !member->is_live()) return;
   swim_.record_contact(sender, now);
   reachability_.record_datagram(now);
@@ -337,6 +338,7 @@ void NodeCore::on_tick(Instant now) {
   if (now >= swim_.next_deadline()) {
     call_swim(now, &Swim::on_tick);
   }
+  if (strangers_.poll(swim_.members(), now)) call_swim(now, &Swim::refresh_from_seed);
   if (now >= reachability_.next_poll_at()) poll_reachability(now);
   if (run_.needs_seed() && swim_.has_joined()) run_.allow_start(now);
 
@@ -352,7 +354,8 @@ void NodeCore::on_tick(Instant now) {
 }
 
 Instant NodeCore::next_deadline() const {
-  return std::min({swim_.next_deadline(), reachability_.next_poll_at(), run_.next_deadline()});
+  return std::min({swim_.next_deadline(), strangers_.next_poll_at(), reachability_.next_poll_at(),
+                   run_.next_deadline()});
 }
 
 /// Probes the members whose paths are in doubt. Reports a member that has become unreachable as

@@ -37,6 +37,7 @@
 #include "daemon/core/message_trace.hpp"
 #include "daemon/core/reachability.hpp"
 #include "daemon/core/secure_channel.hpp"
+#include "daemon/core/strangers.hpp"
 #include "membership/swim.hpp"
 #include "sgd/cluster/run.hpp"
 
@@ -352,6 +353,7 @@ class NodeCore {
   std::vector<Endpoint> open_seeds_;  ///< Seeds contacted while is_name_open_ was true.
   membership::Swim swim_;
   Reachability reachability_;
+  Strangers strangers_;
   sgd::Run run_;
   std::unordered_map<std::uint64_t, InFlightRequest> pending_tcp_;
   std::uint64_t last_token_ = 0;
