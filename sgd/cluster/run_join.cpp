@@ -40,7 +40,7 @@ std::array<bool, 3> rank_shard_claim(bool has_run, bool defines_job, bool has_se
 
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.set_data(std::move(data));
-  local_.ticks().announce_change(now);
+  local_.ticks().announce_step(now);
 
   if (const auto valid = bootstrap_.validate_checkpoint(); !valid) {
     refuse("cannot resume the checkpoint in --state: " + valid.error(), now, out);

@@ -101,6 +101,7 @@ class Termination {
 
   [[nodiscard]] bool has_stopped(const Peer& peer) const;
   [[nodiscard]] bool have_all_stopped() const;
+  void announce_last_deltas();
   [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] bool can_leave_behind(const std::vector<PeerId>& late, Instant now);
@@ -136,6 +137,7 @@ class Termination {
   FinalReductions& reductions_;
   Confirmation confirmation_;
   std::set<OriginId> done_origins_;  ///< The origins of the processes that have reported a result.
+  std::uint64_t announced_hash_ = 0;  ///< See announce_last_deltas().
   Instant awaited_others_at_{};  ///< When this member last waited for a member that is not slow.
   /// True if all live members had confirmed by the time this member finished.
   bool has_reached_all_ = false;

@@ -121,13 +121,18 @@ void HeartbeatSender::send(Heartbeat heartbeat, std::span<const PeerId> to, Repl
 Instant HeartbeatSender::next_sweep_at(Duration period, Instant now) {
   const auto min_interval =
       std::max<Duration>(kMinSweepInterval, local_.timeouts().queueing_delay());
-  const bool can_send_early = local_.ticks().has_change() && early_budget_.available(now) > 0;
+  const bool can_send_early = (local_.ticks().has_change() && early_budget_.available(now) > 0) ||
+                              (local_.ticks().has_step() && step_budget_.available(now) >= 1);
   return last_sweep_at_ + (can_send_early ? std::min(period, min_interval) : period);
 }
 
 std::vector<PeerId> HeartbeatSender::begin_sweep(Duration period, Instant now) {
   const bool is_early = now < last_sweep_at_ + period;
-  if (is_early) early_budget_.spend(static_cast<double>(local_.peers().size()));
+  if (is_early && early_budget_.available(now) > 0) {
+    early_budget_.spend(static_cast<double>(local_.peers().size()));
+  } else if (is_early) {
+    step_budget_.spend(1);
+  }
   ++sweep_count_;
   last_sweep_at_ = now;
 

@@ -47,8 +47,11 @@ class HeartbeatSender {
   bool has_reported_failure_ = false;
   Instant last_sweep_at_{};
   Instant last_change_at_{};
-  /// Rate limit for heartbeats in early sweeps. The burst size is enough for 100 members.
+  /// Rate limit for heartbeats in early sweeps.
   TokenBucket early_budget_{/*per_second=*/100, /*burst=*/1000};
+  /// Rate limit for the further sweeps that announce a step; see TickSchedule. Among 100 members,
+  /// `early_budget_` lasts for only ten sweeps, and each later step would wait for a second.
+  TokenBucket step_budget_{/*per_second=*/0.2, /*burst=*/20};
 };
 
 /// Returns the coordinator's heartbeat period. Because heartbeats can be lost, the coordinator must

@@ -10,7 +10,7 @@ void Lifecycle::become(State next, Instant now) {
   if (state_ == State::kConfirmed && next != State::kDone) has_withdrawn_confirmation_ = true;
   state_ = next;
   state_since_ = now;
-  ticks_.announce_change(now);
+  ticks_.announce_step(now);
   check_invariants();
 }
 
@@ -118,7 +118,7 @@ void Lifecycle::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) 
   assert(state_ >= State::kFollowing);
   if (stop_order_ && !order.is_before(*stop_order_)) return;
 
-  ticks_.announce_change(now);
+  ticks_.announce_step(now);
   const bool is_first_order = !stop_order_;
   stop_order_ = order;
   if (!is_first_order) return;
@@ -131,7 +131,7 @@ void Lifecycle::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) 
 void Lifecycle::adopt_record(FinalRecord record, Instant now) {
   assert(stop_order_ && state_ != State::kDone);
   final_record_ = std::move(record);
-  ticks_.announce_change(now);
+  ticks_.announce_step(now);
   if (state_ == State::kConfirmed) become(State::kStopped, now);
 }
 
@@ -162,7 +162,7 @@ void Lifecycle::begin_leave(Instant now, RunOutbox& out) {
   presence_ = Presence::kLeaving;
   leave_began_at_ = now;
 
-  ticks_.announce_change(now);
+  ticks_.announce_step(now);
   drop_target(now);
   if (state_ == State::kTraining) stop_workers(now, out);
   check_invariants();
@@ -185,7 +185,7 @@ void Lifecycle::leave_as_last(const StopOrder& interruption, Instant now, RunOut
   if (!stop_order_) adopt_stop(interruption, now, out);
   if (state_ == State::kStopped && final_record_) abandon_record(now);
 
-  ticks_.announce_change(now);
+  ticks_.announce_step(now);
   check_invariants();
 }
 

@@ -58,14 +58,24 @@ class TickSchedule {
     note_change();
     wake_at(now);
   }
+  /// Like announce_change(), for a *step*: one of the few changes in a run that all other members
+  /// wait for. A step is sent early even if other changes have used up the rate limit.
+  void announce_step(Instant now) {
+    note_step();
+    wake_at(now);
+  }
+  /// Like announce_step(), but without a tick.
+  void note_step() { has_change_ = has_step_ = true; }
   /// Returns true if there is a state change that has not yet been announced in a heartbeat.
   [[nodiscard]] bool has_change() const { return has_change_; }
+  [[nodiscard]] bool has_step() const { return has_step_; }
   /// Records that all changes so far have been sent in heartbeats.
-  void clear_change() { has_change_ = false; }
+  void clear_change() { has_change_ = has_step_ = false; }
 
  private:
   Instant deadline_;
   bool has_change_ = false;
+  bool has_step_ = false;
 };
 
 /// A member's state machine. It stores the current state and the data that transitions depend on:

@@ -103,7 +103,7 @@ Bootstrap::Step Bootstrap::step_towards_new_run(Instant now, RunOutbox& out) {
   const std::uint64_t job_key = job != nullptr && local_.data() ? hash_job(*job) : 0;
   if (accepted_job_ != job_key) {
     accepted_job_ = job_key;
-    local_.ticks().note_change();
+    local_.ticks().note_step();
   }
 
   // A refusal is final, so first hear the new members, whose jobs may change the choice.

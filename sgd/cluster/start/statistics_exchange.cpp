@@ -164,7 +164,7 @@ void StatisticsExchange::start_reduction(ReduceRequest request) {
   total_.reset();
   request_ = std::make_shared<const ReduceRequest>(std::move(request));
   collector_.start(request_);
-  local_.ticks().note_change();
+  local_.ticks().note_step();
 }
 
 /// Advances the rounds in which nodes with CSV or text shards agree on one recipe, the conversion

@@ -25,6 +25,23 @@ BOOST_FIXTURE_TEST_CASE(changes_trigger_early_sweeps_until_the_budget_is_used_up
   BOOST_CHECK(sender.next_sweep_at(1s, now) == now + 1s);
 }
 
+BOOST_FIXTURE_TEST_CASE(steps_have_a_budget_of_their_own, ToyCluster) {
+  add_members({1, 2, 3, 4, 5, 6, 7, 8});
+  HeartbeatSender sender(local);
+  const auto count_early_sweeps = [&](void (TickSchedule::*note)()) {
+    for (int count = 0; count < 1000; ++count) {
+      (local.ticks().*note)();
+      if (sender.next_sweep_at(1s, now) == now + 1s) return count;
+      static_cast<void>(sender.begin_sweep(1s, now));
+    }
+    return 1000;
+  };
+
+  static_cast<void>(sender.begin_sweep(1s, now));
+  BOOST_TEST(count_early_sweeps(&TickSchedule::note_change) <= 125);
+  BOOST_TEST(count_early_sweeps(&TickSchedule::note_step) == 20);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_heartbeat_that_cannot_be_encoded_is_reported_once, ToyCluster) {
   add_members({1, 2});
   out = {};
