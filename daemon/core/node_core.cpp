@@ -143,7 +143,7 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
                                std::size_t datagram_bytes, Instant now) {
   const std::uint64_t sender = message.envelope.sender;
   const membership::Member* member = swim_.members().find(sender);
-  if (member == nullptr) strangers_.record(sender, now);
+  if (member == nullptr) strangers_.record(sender, now, run_.local().timeouts().queueing_delay());
   if (member == nullptr || !member->is_live()) return;
   swim_.record_contact(sender, now);
   reachability_.record_datagram(now);

@@ -20,32 +20,32 @@ class Strangers {
  public:
   using Instant = membership::Instant;
 
-  /// Gossip introduces nearly all strangers within this time.
+  /// Gossip introduces nearly all strangers within this time, unless the network is overloaded.
   static constexpr std::chrono::milliseconds kPatience{300};
 
-  /// Records a message from the stranger with the short id `id`.
-  void record(std::uint64_t id, Instant now) {
-    if (first_seen_.size() == kMaxStrangers) return;
-    first_seen_.try_emplace(id, now);
-    next_poll_at_ = std::min(next_poll_at_, std::max<Instant>(now + kPatience, quiet_until_));
+  /// Records a message from the stranger with the short id `id`. Gossip takes a few hops, so it
+  /// gets more time if messages have a `queueing_delay`.
+  void record(std::uint64_t id, Instant now, std::chrono::nanoseconds queueing_delay = {}) {
+    constexpr int kGossipHops = 4;
+    if (due_at_.size() == kMaxStrangers) return;
+    const Instant due_at = now + kPatience + (kGossipHops * queueing_delay);
+    due_at_.try_emplace(id, due_at);
+    next_poll_at_ = std::min(next_poll_at_, std::max(due_at, quiet_until_));
   }
 
   [[nodiscard]] Instant next_poll_at() const { return next_poll_at_; }
 
   /// Returns true if this node should now fetch a member list, because a stranger has stayed
-  /// unknown for kPatience. That happens at most once per kMinPushPullInterval.
+  /// unknown for too long. That happens at most once per kMinPushPullInterval.
   [[nodiscard]] bool poll(const membership::MemberTable& members, Instant now) {
     if (now < next_poll_at_) return false;
 
-    std::erase_if(first_seen_,
-                  [&](const auto& each) { return members.find(each.first) != nullptr; });
+    std::erase_if(due_at_, [&](const auto& each) { return members.find(each.first) != nullptr; });
     next_poll_at_ = Instant::max();
-    for (const auto& [id, seen_at] : first_seen_) {
-      next_poll_at_ = std::min<Instant>(next_poll_at_, seen_at + kPatience);
-    }
+    for (const auto& [id, due_at] : due_at_) next_poll_at_ = std::min(next_poll_at_, due_at);
     if (now < next_poll_at_) return false;
 
-    first_seen_.clear();
+    due_at_.clear();
     next_poll_at_ = Instant::max();
     quiet_until_ = now + membership::kMinPushPullInterval;
     return true;
@@ -54,7 +54,7 @@ class Strangers {
  private:
   static constexpr std::size_t kMaxStrangers = membership::SwimConfig().max_members;
 
-  std::map<std::uint64_t, Instant> first_seen_;
+  std::map<std::uint64_t, Instant> due_at_;  ///< When gossip should have introduced each stranger.
   Instant next_poll_at_ = Instant::max();
   Instant quiet_until_{};
 };

@@ -20,14 +20,13 @@ constexpr std::uint32_t kCrowdNodes = 100;
 /// Returns the options of a job whose work takes each node only a few milliseconds.
 SimOptions make_crowd_job(std::uint64_t seed, bool is_sync) {
   return {.seed = seed,
-          .rows = 40'000,
-          .epochs = 1,
+          .rows = 400'000,
+          .epochs = 0.25,
           .updates_per_second = 2e6,
           .expect = kCrowdNodes,
           .is_sync = is_sync,
           .is_split = true,
           .text_segments = 3 * kCrowdNodes,
-          .is_learning = true,
           .limits = {.cpu = CpuCosts::typical()}};
 }
 
@@ -61,7 +60,7 @@ void check_prompt_crowd(std::uint64_t seed, bool is_sync) {
                          [&](std::size_t node) { return cluster.run(node).phase() >= phase; });
   };
   require_phase_within(sgd::Phase::kTraining, 1s);
-  require_phase_within(sgd::Phase::kStopped, 1500ms);
+  require_phase_within(sgd::Phase::kStopped, 1s);
   require_phase_within(sgd::Phase::kDone, 1s);
   require_consistent_result(cluster, 10s);
 }

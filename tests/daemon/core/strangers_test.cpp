@@ -35,6 +35,12 @@ BOOST_FIXTURE_TEST_CASE(a_stranger_that_gossip_introduces_in_time_causes_no_fetc
   BOOST_CHECK(strangers.next_poll_at() == membership::Instant::max());
 }
 
+BOOST_FIXTURE_TEST_CASE(gossip_gets_more_time_under_overload, LoneMember) {
+  strangers.record(2, start, /*queueing_delay=*/1s);
+  BOOST_TEST(!strangers.poll(members, start + 3s));
+  BOOST_TEST(strangers.poll(members, start + 5s));
+}
+
 BOOST_FIXTURE_TEST_CASE(a_lasting_stranger_causes_one_fetch_per_second, LoneMember) {
   int fetches = 0;
   for (auto now = start; now < start + 10s; now += 10ms) {

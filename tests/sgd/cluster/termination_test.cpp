@@ -76,6 +76,29 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_me
   BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
 }
 
+BOOST_FIXTURE_TEST_CASE(a_stopped_member_announces_once_that_it_has_the_last_deltas, ToyCluster) {
+  add_members({12, 17});
+  stop_rules.request_stop(StopReason::kRequested, now, out);
+  run.clock().note_stopped(now);
+  const auto stop_after_one_delta = [](Heartbeat& heartbeat) {
+    set_phase(heartbeat, Phase::kStopped);
+    heartbeat.running.value().last_seq = 1;
+  };
+  const auto announces = [&] {
+    local.ticks().clear_change();
+    termination.await_record(now, out);
+    return local.ticks().has_step();
+  };
+
+  send_heartbeat(12, stop_after_one_delta);
+  send_heartbeat(17, stop_after_one_delta);
+  train(OriginId(120), 1, 100);
+  BOOST_TEST(!announces());
+  train(OriginId(170), 1, 100);
+  BOOST_TEST(announces());
+  BOOST_TEST(!announces());
+}
+
 BOOST_AUTO_TEST_CASE(a_finished_member_vouches_for_a_silent_member_only_if_it_has_counted_it) {
   for (const unsigned counted : {3U, 2U}) {
     ToyCluster cluster;
