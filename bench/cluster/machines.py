@@ -1,11 +1,11 @@
 """From the files to the model on emulated machines: the measurements of docs/performance.md.
 
 speed    `train`, and eight nodes with --split
-faults   a member that is killed during SGD, a killed coordinator, a slow member, and links of 1 Gbit/s
+faults   a member that is killed during SGD, a killed coordinator, and a slow member
 modes    Hogwild! in async and sync mode, also with latency and with a slow coordinator
 scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
-sizes    the busiest node's CPU time and traffic: the paths on 32 nodes, kddb on 8, a hashed click log on 8, 32 and 100,
-         and a log ten times as long on 32 and 100
+sizes    the busiest node's CPU time and traffic: the paths on 32 nodes, and with --hash 18 on 8 and 32; kddb on 8;
+         a hashed click log on 8, 32 and 100; and a log ten times as long on 32 and 100
 alone    only the runs of `train` in `sizes`. With --baseline, later tables also show the gain over the old `train`
 links    the time of a pass at 100 Mbit/s, the paths at 1 Gbit/s, and the CPU time per encrypted byte
 peer     the paths on 8 and 32 machines, also with a killed coordinator, beside Vowpal Wabbit's cluster
@@ -13,9 +13,12 @@ peer     the paths on 8 and 32 machines, also with a killed coordinator, beside 
 At the end, it prints the tables of the last jobs, and from `sizes` and `links` an estimate for a billion rows of 40
 nonzeros and 2^24 weights, on 100 machines with 16 cores and links of 10 Gbit/s.
 
-The nodes have a key and default options. A machine is a process with one worker thread, a CPU quota and a network
-namespace. It has the socket buffers of a user without root, which net.core.rmem_max limits. A cluster of up to 32
-machines shares the quota of eight. Timers are not slowed down, so periodic work counts more in larger clusters.
+The nodes have a key, and default options unless stated. A machine is a process with one worker thread, a CPU quota and
+a network namespace. It has the socket buffers of a user without root, which net.core.rmem_max limits. Each cluster
+shares the quota of eight machines, unless its links are limited.
+
+A node's clock is as slow as its processor, because its periodic work and its waits would otherwise count wrongly. That
+takes a variant of the program in the same build directory, also for --baseline: ninja -C build bench/hogwild-slow-clock
 `train` runs once, because one thread with a fixed seed always does the same work.
 The runs on the same data take turns, and so do --hogwild and --baseline. Keep the host otherwise idle.
 
@@ -36,6 +39,7 @@ from typing import NamedTuple
 
 from bench.experiments import runner, tables
 from bench.experiments.data import prepare_data
+from bench.experiments.emulation import find_slow_clock_program
 from bench.experiments.plan import DATA_NAMES, EXPERIMENTS, MACHINES, PEER_ROUTES, SIZE_RUNS, Run, schedule
 from bench.experiments.store import RESULTS, Store, describe_build_and_host
 from bench.harness import HOST_CORES, RunError, add_jobs, find_program, make_parser, print_header, print_row
@@ -122,7 +126,7 @@ def main() -> None:
     parser.add_argument("--data", choices=DATA_NAMES, action="append", help="use only these data; repeatable")
     parser.add_argument("--cores", type=float, default=0.2, help="the CPU quota of a machine")
     parser.add_argument("--scale", type=float, default=1, help="a factor for the number of rows")
-    parser.add_argument("--limit", type=float, default=600, help="seconds after which a run fails")
+    parser.add_argument("--limit", type=float, default=600, help="seconds after which a run on eight machines fails")
     parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results, NAME.jsonl")
     parser.add_argument("--again", action="store_true", help="replace the results of the jobs and their baselines")
     options = parser.parse_args()
@@ -139,7 +143,12 @@ def main() -> None:
     if options.baseline:
         changes = {"hogwild": options.baseline, "results": baseline_path}
         all_series.append(open_series("baseline", Namespace(**vars(options) | changes), runs, parser))
-    for run in runs:  # before the first measurement, which a missing source would otherwise waste
+
+    # A missing program or source must not waste any measurements.
+    if any(run.machines > 1 for run in runs):
+        for series in all_series:
+            find_slow_clock_program(series.options.hogwild)
+    for run in runs:
         prepare_data(run.data, options.scale)
 
     failed = measure_missing(schedule(runs, options.runs), all_series)

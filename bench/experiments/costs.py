@@ -12,6 +12,7 @@ BYTES_PER_WEIGHT = 4  # in a vector of floats
 # The job and the cluster of the estimate.
 ROWS, NONZEROS_PER_ROW, WEIGHTS = 1e9, 40, 2**24
 MACHINES, CORES, LINK_GBIT = 100, 16, 10
+SGD_NONZEROS = 2048 * WEIGHTS / MACHINES  # the default length of SGD; see sgd/job/defaults.cpp
 
 
 def read_phase(result: dict, phase: str) -> dict:
@@ -64,10 +65,14 @@ def estimate_weights(store: Store) -> tuple[str, float]:
 
 
 def estimate_deltas(store: Store) -> tuple[str, float]:
-    """Take the traffic per weight from the largest run, which has more nonzeros per weight than the estimate's job."""
-    traffic = store.median(LARGEST_RUN, lambda result: read_phase(result, "sgd")["link_bytes"] / result["weights"])
-    cost = measure_seconds_per_byte(store, "sgd")
-    return f"{traffic:,.0f} bytes per weight, at {cost * 1e9:.1f} ns each", traffic * cost * WEIGHTS
+    """Take the traffic per nonzero from the largest run, whose nodes can merge the fewest updates."""
+
+    def divide(result: dict) -> float:
+        trained_nonzeros = result["nonzeros"] * result["updates"] / result["rows"]
+        return read_phase(result, "sgd")["link_bytes"] / trained_nonzeros
+
+    traffic, cost = store.median(LARGEST_RUN, divide), measure_seconds_per_byte(store, "sgd")
+    return f"{traffic:.1f} bytes per nonzero of SGD, at {cost * 1e9:.1f} ns each", traffic * cost * SGD_NONZEROS
 
 
 def estimate_passes(store: Store) -> tuple[str, float]:

@@ -1,9 +1,11 @@
 """Sets up the emulated machines of a run."""
 
 import contextlib
+import shutil
+from pathlib import Path
 from typing import NamedTuple
 
-from bench.harness import Command, limit_cpu
+from bench.harness import Command, RunError, limit_cpu
 from bench.harness.network import WITHOUT_NET_ADMIN, Host, create_hosts
 
 from .plan import SLOW_SPEED, Run
@@ -16,6 +18,15 @@ class Machine(NamedTuple):
     prefix: Command
 
 
+def find_slow_clock_program(hogwild: Path) -> Path:
+    """Return the variant of `hogwild` with slow_clock.cpp. Raise RunError if it is missing or older than `hogwild`."""
+    build = hogwild.parent.parent
+    program = build / "bench/hogwild-slow-clock"
+    if not shutil.which(program) or program.stat().st_mtime < hogwild.stat().st_mtime:
+        raise RunError(f"{program} is missing or out of date; run: ninja -C {build} bench/hogwild-slow-clock")
+    return program
+
+
 def create_machines(run: Run, cores: float, resources: contextlib.ExitStack) -> list[Machine]:
     """Return the machines of `run`, which last until `resources` closes. `cores` is the usual quota."""
     quotas = [run.quota_factor * cores] * run.machines
@@ -23,7 +34,9 @@ def create_machines(run: Run, cores: float, resources: contextlib.ExitStack) -> 
         quotas[-1] *= SLOW_SPEED
     limits = [resources.enter_context(limit_cpu(quota)) for quota in quotas]
 
-    # A machine with a fifth of a core gets a fifth of the link, so that both keep their shares of the time.
-    bits_per_second = run.link_gbit * 1e9 * max(quotas) if run.link_gbit else None
-    hosts = resources.enter_context(create_hosts(run.machines, run.round_trip_ms, bits_per_second))
-    return [Machine(host, [*host.prefix, *limit, *WITHOUT_NET_ADMIN]) for host, limit in zip(hosts, limits)]
+    # A machine with a fifth of a core also gets a fifth of the speed of its link and its clock.
+    speed = max(quotas)
+    bits_per_second = run.link_gbit * 1e9 * speed if run.link_gbit else None
+    hosts = resources.enter_context(create_hosts(run.machines, round(run.round_trip_ms / speed), bits_per_second))
+    clock = "env", f"BENCH_CLOCK_SPEED={speed}"
+    return [Machine(host, [*host.prefix, *limit, *WITHOUT_NET_ADMIN, *clock]) for host, limit in zip(hosts, limits)]

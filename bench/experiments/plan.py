@@ -3,7 +3,6 @@
 from typing import NamedTuple
 
 MACHINES = 8
-MAX_TIMED_MACHINES = 32
 SPEED_DATA = "paths", "clicks", "kddb"
 MODE_DATA = "tenth"
 DATA_NAMES = *SPEED_DATA, MODE_DATA, "small-kddb", "hashed", "long"
@@ -26,7 +25,7 @@ class Run(NamedTuple):
     mode, solver : str
         The values of --mode and --solver.
     round_trip_ms : int
-        The latency that the network adds.
+        The latency that the network adds, for a machine with a whole core. The runner divides it by the CPU quota.
     killed : str or None
         "coordinator", which is killed after half of the baseline's time; or "trainer", a member that is killed after
         half of the baseline's SGD.
@@ -36,6 +35,8 @@ class Run(NamedTuple):
         The size of the cluster. The route "train" ignores it.
     link_gbit : float or None
         The speed of each link in Gbit/s, for a machine with a whole core. The runner multiplies it by the CPU quota.
+    hash_bits : int or None
+        The value of --hash, in place of the default.
     """
 
     data: str
@@ -47,6 +48,7 @@ class Run(NamedTuple):
     slowed: str | None = None
     nodes: int = MACHINES
     link_gbit: float | None = None
+    hash_bits: int | None = None
 
     @property
     def machines(self) -> int:
@@ -57,9 +59,9 @@ class Run(NamedTuple):
         """The factor for a machine's quota.
 
         Clusters have the same total, so that they fit the host. Machines with limited links mostly wait, and keep their
-        quota. Beyond MAX_TIMED_MACHINES, the timers would use up a smaller quota, so only CPU times are meaningful.
+        quota.
         """
-        return 1 if self.machines == 1 or self.link_gbit else MACHINES / min(self.machines, MAX_TIMED_MACHINES)
+        return 1 if self.machines == 1 or self.link_gbit else MACHINES / self.machines
 
     @property
     def is_repeated(self) -> bool:
@@ -71,13 +73,13 @@ class Run(NamedTuple):
 
     @property
     def baseline(self) -> Run:
-        """The run of hogwild's nodes on the same data and machines, with default options and without faults."""
-        return Run(self.data, nodes=self.nodes)
+        """The run of hogwild's nodes on the same features and machines, with default options and without faults."""
+        return Run(self.data, nodes=self.nodes, hash_bits=self.hash_bits)
 
     @property
     def alone(self) -> Run:
-        """The run of `train` on the same data."""
-        return Run(self.data, "train")
+        """The run of `train` on the same features."""
+        return Run(self.data, "train", hash_bits=self.hash_bits)
 
     def __str__(self) -> str:
         changed = [name for name in self._fields[2:] if getattr(self, name) != self._field_defaults[name]]
@@ -88,7 +90,6 @@ FAULT_RUNS = {
     "one is killed during SGD": Run("paths", killed="trainer"),
     "the coordinator is killed halfway": Run("paths", killed="coordinator"),
     "one runs at a quarter of the speed": Run("paths", slowed="member"),
-    "links of 1 Gbit/s": Run("paths", link_gbit=1),
 }
 # The exact passes are the same in both modes, and their varying number would hide the difference.
 MODE_BASELINE = Run(MODE_DATA, "whole", solver="sgd")
@@ -100,14 +101,18 @@ MODE_RUNS = {
 SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
 WIDE_RUN = Run("kddb")
 LARGEST_RUN = Run("long", nodes=100)
+FEW_WEIGHTS_RUN = Run("paths", hash_bits=18)
 SIZE_RUNS = [
     Run("paths", nodes=32),
+    FEW_WEIGHTS_RUN,
+    FEW_WEIGHTS_RUN._replace(nodes=32),
     WIDE_RUN,
     *(Run("hashed", nodes=nodes) for nodes in (8, 32, 100)),
     Run("long", nodes=32),
     LARGEST_RUN,
 ]
 SLOW_LINK_RUN = Run("small-kddb", nodes=32, link_gbit=0.1)
+GIGABIT_RUNS = [run._replace(link_gbit=1) for run in (Run("paths"), FEW_WEIGHTS_RUN)]
 # The runs that the README compares at each size.
 PEER_RUNS = {
     nodes: [
@@ -115,7 +120,7 @@ PEER_RUNS = {
         Run("paths", nodes=nodes, killed="coordinator"),
         *(Run("paths", route, nodes=nodes) for route in PEER_ROUTES),
     ]
-    for nodes in (MACHINES, MAX_TIMED_MACHINES)
+    for nodes in (MACHINES, 32)
 }
 # A baseline comes before the runs that depend on its time.
 EXPERIMENTS = {
@@ -125,7 +130,7 @@ EXPERIMENTS = {
     "scaling": SCALING_RUNS,
     "alone": [run.alone for run in SIZE_RUNS],
     "sizes": [each for run in SIZE_RUNS for each in (run.alone, run)],
-    "links": [Run("paths"), FAULT_RUNS["links of 1 Gbit/s"], WIDE_RUN, SLOW_LINK_RUN],
+    "links": [*(each for run in GIGABIT_RUNS for each in (run.baseline, run)), WIDE_RUN, SLOW_LINK_RUN],
     "peer": [Run("paths", "train"), *(run for runs in PEER_RUNS.values() for run in runs)],
 }
 

@@ -16,7 +16,7 @@ from bench.harness.groups import POLL_SECONDS, ProcessGroup
 from bench.harness.limits import limit_running_process
 
 from .data import format_source, load_into_page_cache, prepare_data
-from .emulation import create_machines
+from .emulation import create_machines, find_slow_clock_program
 from .meter import PhaseMeter
 from .plan import MACHINES, PEER_ROUTES, SLOW_SPEED, Run
 from .store import Store, measure_sgd_seconds
@@ -69,6 +69,8 @@ class Measurement:
 
     def make_command(self, index: int) -> Command:
         flags = [*self.data.training_arguments, "--threads", 1, "--solver", self.run.solver]
+        if self.run.hash_bits:
+            flags += ["--hash", self.run.hash_bits]
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()
@@ -86,7 +88,7 @@ class Measurement:
             flags += ["--split"]
         if index > 0:
             flags += ["--join", self.hosts[0].address]
-        return [self.hogwild, "node", *flags]
+        return [find_slow_clock_program(self.hogwild), "node", *flags]
 
     def find_event(self, event: str) -> list[float]:
         """Return the seconds from the start to the first `event` of each node that has logged it."""
@@ -183,9 +185,10 @@ def measure(run: Run, store: Store, options: Namespace) -> dict:
         measurement = kind(run, store, options, resources)
         host_before = read_host_cpu_seconds()
         group = resources.enter_context(measurement.group)
+        limit = options.limit / min(1, run.quota_factor)
         while not measurement.poll():
-            if group.seconds > options.limit:
-                raise RunError(f"{run}: still running after {options.limit:g} s; see --limit")
+            if group.seconds > limit:
+                raise RunError(f"{run}: still running after {limit:g} s; see --limit")
             time.sleep(POLL_SECONDS * max(1, run.machines / MACHINES))  # Polling takes CPU time for each node.
 
         other_seconds = read_host_cpu_seconds() - host_before - sum(group.cpu_seconds)

@@ -10,6 +10,7 @@ from bench.harness import format_table
 from .costs import format_estimate, measure_pass_seconds, measure_seconds_per_byte
 from .plan import (
     FAULT_RUNS,
+    GIGABIT_RUNS,
     MACHINES,
     MODE_RUNS,
     MODES,
@@ -42,24 +43,23 @@ def format_quality(store: Store, run: Run) -> list[str]:
     return [f"{store.median(run, 'passes'):.0f}", f"{store.median(run, 'test_loss'):.4f}"]
 
 
+def format_data(run: Run) -> str:
+    """Return the name of the run's data, with any option that changes its features."""
+    return NOUNS[run.data] + (f", `--hash {run.hash_bits}`" if run.hash_bits else "")
+
+
 def format_conditions(store: Store) -> str:
     other_cores = max(result["other_cores"] for result in store.results)
+    runs = store.count(PATHS)
     parts = [
         f"A quota of {store.setup['cores']:g} cores per machine",
-        f"medians of {store.count(PATHS)} runs for {MACHINES} machines",
+        f"medians of {runs} runs for {MACHINES} machines" if runs > 1 else "single runs",
         f"other work on the host took up to {other_cores:.1f} cores",
         f"Debian's Contents files {store.find_all(PATHS)[0]['checksum'][:12]}",
     ]
     if store.setup["scale"] != 1:
         parts.append(f"{store.setup['scale']:g} times the rows")
     return f"*{'; '.join(parts)}.*"
-
-
-def format_summary(store: Store) -> str:
-    fault = "the coordinator is killed halfway"
-    runs = {"1": Run("paths", "train"), f"{MACHINES}": PATHS, f"{MACHINES}; {fault}": FAULT_RUNS[fault]}
-    cells = [[name, f"{store.median(run):.0f}", f"{store.median(run, 'test_loss'):.3f}"] for name, run in runs.items()]
-    return format_table(["machines", "seconds", "test log loss"], cells)
 
 
 def format_speed(store: Store) -> str:
@@ -123,7 +123,7 @@ def format_sizes(store: Store, runs: list[Run] = SIZE_RUNS, old_store: Store | N
 
     def make_row(run: Run) -> list:
         return [
-            f"{store.median(run, 'rows'):,.0f} {NOUNS[run.data]}",
+            f"{store.median(run, 'rows'):,.0f} {format_data(run)}",
             f"{store.median(run, 'weights'):,.0f}",
             run.nodes,
             f"{store.median(run, find_max_cpu_seconds):.2f}",
@@ -140,13 +140,18 @@ def format_sizes(store: Store, runs: list[Run] = SIZE_RUNS, old_store: Store | N
 def format_links(store: Store) -> str:
     run = SLOW_LINK_RUN
     one_pass = f"an exact pass with {store.median(run, 'weights'):,.0f} weights on {run.nodes} machines"
-    slowdown = store.median(FAULT_RUNS["links of 1 Gbit/s"]) / store.median(PATHS)
     rows = [
         [
             f"{one_pass} with links of {1000 * run.link_gbit:g} Mbit/s",
             f"{1000 * measure_pass_seconds(store, run):,.0f} ms",
         ],
-        [f"the paths on {MACHINES} machines with links of 1 Gbit/s, over unlimited links", f"{slowdown:.2f}"],
+        *(
+            [
+                f"the time of {MACHINES} machines with links of 1 Gbit/s over that with free links: {format_data(each)}",
+                f"{store.median(each) / store.median(each.baseline):.2f}",
+            ]
+            for each in GIGABIT_RUNS
+        ),
         [
             "the network thread's CPU time per encrypted byte",
             f"{1e9 * measure_seconds_per_byte(store, 'passes'):.1f} ns",
@@ -169,7 +174,6 @@ def format_clusters(store: Store) -> str:
 
 TABLES = {
     "conditions": format_conditions,
-    "summary": format_summary,
     "speed": format_speed,
     "scaling": format_scaling,
     "faults": format_faults,

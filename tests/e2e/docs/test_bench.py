@@ -1,8 +1,10 @@
 """The entry point of bench/, and small runs of benchmarks that parse the output of other programs."""
 
 import json
+import os
 import random
 import re
+import socket
 import subprocess
 import sys
 
@@ -19,6 +21,8 @@ from support import (
 )
 
 CAP_NET_ADMIN = 12  # from linux/capability.h
+SLOW_CLOCK = "bench/hogwild-slow-clock"
+BUILD = HOGWILD.parents[1]
 
 
 @pytest.fixture
@@ -110,6 +114,16 @@ def test_combinations_tell_the_automatic_lambda_from_a_poor_one(bench, tmp_path)
     assert re.findall(r"\| all \| 6 \| ([\d.]+) %", tables) == ["0.0", "100.0"]
 
 
+def wrap_nodes(directory, command):
+    """Makes a build directory whose nodes first run a shell command, and returns its program."""
+    for name, prefix in ("daemon/hogwild", ""), (SLOW_CLOCK, command):
+        script = directory / name
+        script.parent.mkdir(parents=True)
+        script.write_text(f'#!/bin/sh\n{prefix}\nexec "{BUILD / name}" "$@"\n')
+        script.chmod(0o755)
+    return directory / "daemon/hogwild"
+
+
 @pytest.fixture
 def machines(bench):
     """Returns a function that runs `machines` on 5,000 clicks. Skips the test if the host cannot imitate machines."""
@@ -148,10 +162,7 @@ def test_emulated_machines_are_measured_once_and_in_one_setup(machines, tmp_path
 @pytest.mark.slow
 @needs_root
 def test_programs_take_turns_on_machines_with_a_key_and_without_large_buffers(machines, tmp_path):
-    old = tmp_path / "old"
-    record = 'grep CapEff /proc/$$/status >>capabilities && echo "$@" >>arguments'
-    old.write_text(f'#!/bin/sh\n[ "$1" = node ] && {record}\nexec "{HOGWILD}" "$@"\n')
-    old.chmod(0o755)
+    old = wrap_nodes(tmp_path / "old", 'grep CapEff /proc/$$/status >>capabilities && echo "$@" >>arguments')
 
     table = machines("--hogwild", HOGWILD, "--baseline", old, "--runs", "2").stdout
 
@@ -167,11 +178,41 @@ def test_programs_take_turns_on_machines_with_a_key_and_without_large_buffers(ma
 @pytest.mark.slow
 @needs_root
 def test_a_failed_node_fails_the_experiment(machines, tmp_path):
-    broken = tmp_path / "broken"
-    broken.write_text(f'#!/bin/sh\n[ "$1" = node ] && exit 7\nexec "{HOGWILD}" "$@"\n')
-    broken.chmod(0o755)
+    broken = wrap_nodes(tmp_path / "broken", "exit 7")
     assert "ended with exit code 7" in machines("--hogwild", broken, "--runs", "1", code=1).stderr
     assert json.loads((tmp_path / "results.jsonl").read_text())["run"]["route"] == "train"
+
+
+@pytest.mark.slow
+@needs_root
+def test_an_outdated_program_for_the_nodes_is_refused(machines, tmp_path):
+    program = wrap_nodes(tmp_path / "stale", "true")
+    os.utime(tmp_path / "stale" / SLOW_CLOCK, (0, 0))
+    assert "out of date" in machines("--hogwild", program, code=1).stderr
+    assert not (tmp_path / "results.jsonl").exists()
+
+
+@pytest.mark.slow
+def test_a_slow_clock_stretches_the_waits_of_a_node_without_spinning(tmp_path):
+    with socket.socket(type=socket.SOCK_DGRAM) as silent_peer:
+        silent_peer.bind(("127.0.0.1", 0))
+        peer = "{}:{}".format(*silent_peer.getsockname())
+        addresses = "--join", peer, "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"
+        before = os.times()
+        completed = subprocess.run(
+            [BUILD / SLOW_CLOCK, "node", *addresses, "--join-timeout", "0.2s"],
+            cwd=tmp_path,
+            env=clean_environment() | {"BENCH_CLOCK_SPEED": "0.05"},
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+        )
+        after = os.times()
+
+    assert completed.returncode == 4, completed.stderr
+    assert after.elapsed - before.elapsed >= 3.5  # 0.2 s take 4 s.
+    assert after.children_user + after.children_system - before.children_user - before.children_system < 2
 
 
 def test_no_document_cites_an_unnamed_build():

@@ -87,9 +87,10 @@ def test_the_plot_shows_the_busiest_node_of_each_cluster(checkout: Path) -> None
 
 
 def test_a_table_shows_the_median_its_range_and_its_ratio(checkout: Path) -> None:
-    results, slowed_seconds = read_lines(checkout / MACHINES), [90, 50, 60]
-    for result in results:
-        result["seconds"] = slowed_seconds.pop() if result["run"]["slowed"] == "member" else 40
+    results = [result | {"seconds": 40} for result in read_lines(checkout / MACHINES)]
+    slowed = [result for result in results if result["run"]["slowed"] == "member"]
+    results = [result for result in results if result not in slowed]
+    results += [slowed[0] | {"seconds": seconds} for seconds in (90, 50, 60)]
     write_lines(checkout / MACHINES, results)
     assert "a quarter of the speed | 60.0 (50.0–90.0) | **1.50** |" in fill_table(checkout, "faults")
 
@@ -116,17 +117,17 @@ def test_the_estimate_follows_from_the_measured_costs(checkout: Path) -> None:
     cluster = {"seconds": 15, "weights": 1e6, "passes": 10, "phases": {"sgd": sgd, "passes": passes}}
     results = [
         {"run": {"data": "long", "route": "train"}, "cpu_seconds": [20], "nonzeros": 1e8},
-        {"run": {"data": "long", "nodes": 100}, **cluster},
+        {"run": {"data": "long", "nodes": 100}, **cluster, "rows": 1e7, "nonzeros": 1e8, "updates": 5e5},
         {"run": {"data": "kddb"}, **cluster},
         # A pass takes 0.4 s on whole cores, and a vector of 1 MB takes 0.08 s.
         {"run": {"data": "small-kddb", "nodes": 32, "link_gbit": 0.1}, **cluster, "weights": 250_000},
     ]
     write_lines(checkout / MACHINES, [result | {"setup": {"cores": 0.2}} for result in results])
 
-    # With W = 2²⁴, the parts are 200 ns × 4·10¹⁰ / 1,600 cores; 1 µs × W × log₈ 100; 10 bytes × 10 ns × W;
+    # With W = 2²⁴, the parts are 200 ns × 4·10¹⁰ / 1,600 cores; 1 µs × W × log₈ 100; 2 bytes × 10 ns × 20.48 W;
     # and 10 passes × 5 vectors × log₃₂ 100 × 4 W bytes × 2 ns.
     table = TABLES["estimate"](Store(checkout / MACHINES))
-    assert re.findall(r"(?m)(\d+)\** \|$", table) == ["5", "37", "2", "9", "53", "500"]
+    assert re.findall(r"(?m)(\d+)\** \|$", table) == ["5", "37", "7", "9", "58", "500"]
 
 
 def test_the_interfaces_are_summarized_by_their_ratios_to_the_fastest_peer(checkout: Path) -> None:
