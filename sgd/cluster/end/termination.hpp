@@ -136,7 +136,7 @@ class Termination {
   RowFeeder& feeder_;
   FinalReductions& reductions_;
   Confirmation confirmation_;
-  std::set<OriginId> done_origins_;  ///< The origins of the processes that have reported a result.
+  std::set<OriginId> done_origins_;   ///< The origins of the processes that have reported a result.
   std::uint64_t announced_hash_ = 0;  ///< See announce_last_deltas().
   Instant awaited_others_at_{};  ///< When this member last waited for a member that is not slow.
   /// True if all live members had confirmed by the time this member finished.
