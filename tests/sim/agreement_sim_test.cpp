@@ -339,8 +339,12 @@ BOOST_AUTO_TEST_CASE(a_node_that_has_only_confirmed_its_result_accepts_that_of_a
   in_both_modes({.epochs = 4, .expect = 3}, [](SimCluster& cluster) {
     require_consistent_result(cluster, 30s);
     cluster.start_all();
-    const std::size_t creator = 3;
-    require_within(cluster, 30s, [&] { return find_confirmed_record(cluster, creator) != 0; });
+    // The node that creates the second record is the first to confirm it.
+    const auto has_second_record = [&](std::size_t node) {
+      return node >= 3 && find_confirmed_record(cluster, node) != 0;
+    };
+    require_within(cluster, 30s, [&] { return cluster.find(has_second_record).has_value(); });
+    const std::size_t creator = cluster.find(has_second_record).value();
     BOOST_TEST_REQUIRE(find_confirmed_record(cluster, creator) !=
                        find_confirmed_record(cluster, 0));
 
