@@ -18,11 +18,14 @@ namespace {
 /// them. A small share is read so quickly that network delays would decide, and not the readers'
 /// speed.
 bool should_balance_reading(const LocalMember& local, std::size_t readers) {
-  // The size above which balancing is worth its extra round trips. The value is a heuristic.
+  // The size above which balancing is worth its extra round trips. This member hands out every
+  // batch itself, so a round trip takes longer with each reader. The values are heuristics.
   constexpr std::uint64_t kMinShareBytes = 8U << 20U;
+  constexpr std::uint64_t kMinShareBytesPerReader = 1U << 20U;
+  const std::uint64_t min_share_bytes = std::max(kMinShareBytes, readers * kMinShareBytesPerReader);
   const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
   return readers > 1 && !local.settings().is_reproducible() &&
-         std::reduce(bytes.begin(), bytes.end()) >= readers * kMinShareBytes;
+         std::reduce(bytes.begin(), bytes.end()) >= readers * min_share_bytes;
 }
 
 }  // namespace
