@@ -28,6 +28,7 @@ from .store import Store
 
 MAX_BFGS_PASSES = 20  # It stops earlier if a pass gains under 0.1 %.
 DEFAULT_HASH_BITS = 18
+WORDS_PER_PATH = 9  # on average
 
 # A node fails unless it finds a name for its parent's address. This prefix gives one process the file `hosts`.
 WITH_HOST_NAMES = "unshare", "--mount", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh"
@@ -41,9 +42,9 @@ class PeerMeasurement:
         self.startup_cpu_seconds: list[float] = []
 
         # The peer gets as many weights as hogwild, and the penalty that hogwild has chosen. Its objective sums the
-        # losses. Its words have larger values than hogwild's, but a penalty scaled up to match gives it a higher loss.
+        # losses, and its words have the value 1, whereas hogwild's texts have the length 1.
         self.hash_bits = max(DEFAULT_HASH_BITS, math.ceil(math.log2(store.median(run.baseline, "weights"))))
-        self.penalty = store.median(run.baseline, "lambda") * self.data.rows
+        self.penalty = store.median(run.baseline, "lambda") * self.data.rows * WORDS_PER_PATH
 
         directory = resources.enter_context(scratch_directory())
         shares = "--number", f"l/{run.nodes}", "--numeric-suffixes", "--suffix-length=3"
