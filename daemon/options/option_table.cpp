@@ -391,8 +391,9 @@ constexpr OptionSpec kOptions[] = {
      "input row.",
      member_target<&PredictOptions::output>()},
     {"keep", "COLUMN", kPredictCommand, {}, "all columns for a .csv or .tsv, otherwise none",
-     "Copy only these input columns, such as id,url. Only formulas get an apostrophe. With this "
-     "option, the output is always a table with a header, even on standard output.",
+     "Copy only these input columns, such as id,url. Values stay unchanged, except that a "
+     "spreadsheet formula gets a leading apostrophe. With this option, the output is always a "
+     "table with a header, even on standard output.",
      parsed_target<parse_value<std::string>, &PredictOptions::kept_columns>()},
     {"top", "K", kPredictCommand, {}, "off",
      "Print the K most likely classes with probabilities. The predicted class always comes first, "
