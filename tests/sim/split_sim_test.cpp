@@ -215,6 +215,23 @@ BOOST_AUTO_TEST_CASE(a_slow_member_reads_fewer_segments_and_trains_on_those) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(more_readers_need_larger_shares_to_read_in_batches) {
+  const auto reads_in_batches = [](std::uint32_t nodes, std::uint64_t rows_per_node) {
+    StartedCluster cluster({.rows = nodes * rows_per_node,
+                            .expect = nodes,
+                            .is_split = true,
+                            .text_segments = 4 * nodes});
+    require_within(cluster, 30s,
+                   [&] { return !cluster.events<command::ComputeStatistics>().empty(); });
+    return !cluster.events<command::ReadSegments>().empty();
+  };
+
+  // A row has about 100 bytes.
+  BOOST_TEST(reads_in_batches(4, 90'000));
+  BOOST_TEST(!reads_in_batches(10, 90'000));
+  BOOST_TEST(reads_in_batches(10, 110'000));
+}
+
 BOOST_AUTO_TEST_CASE(a_death_during_the_reading_loses_no_segment) {
   for (const std::size_t victim : {0U, 1U, 2U}) {
     StartedCluster cluster(
