@@ -58,6 +58,9 @@ inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 5 hogwild n
 inside hogwild predict /var/lib/hogwild/out/model.bin 'synth:rcv1?n=500&part=test' >/dev/null 2>"$work/predict" &&
   grep -q '^accuracy  *9[0-9]\.' "$work/predict" || { cat "$work/predict"; fail 'the model does not predict well'; }
 
+inside hogwild local 3 --train 'synth:rcv1?n=2000' --out /tmp/cluster >"$work/cluster" 2>&1 &&
+  grep -q 'identical on all 3 nodes' "$work/cluster" || { cat "$work/cluster"; fail 'a cluster does not train'; }
+
 # An upgrade keeps the configuration and the results.
 echo '# a line of the administrator' >>"$root/etc/hogwild/hogwild.toml"
 inside dpkg --no-triggers -i /tmp/next.deb >/dev/null

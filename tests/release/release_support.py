@@ -51,6 +51,14 @@ def assert_trains_and_predicts(*hogwild, directory, **variables):
     assert accuracy[0] in predicted
 
 
+def assert_trains_a_cluster(*hogwild, directory, **variables):
+    """Checks that three nodes of the command `hogwild` end with one good model, which they write to `directory`."""
+    data = "--train", "synth:rcv1?n=20000", "--test", "synth:rcv1?n=2000&part=test"
+    output = check_output(*hogwild, "local", "3", *data, "--out", f"{directory}/cluster", UPLOAD="none", **variables)
+    assert re.search(r"(?m)^accuracy +9\d\.\d+ % on 2000 test rows", output), output
+    assert "identical on all 3 nodes" in output
+
+
 def create_venv(directory):
     """Creates a virtual environment with nothing but pip, and returns its bin directory."""
     check_output(sys.executable, "-m", "venv", directory)

@@ -4,7 +4,7 @@ import os
 import re
 
 import pytest
-from release_support import assert_trains_and_predicts, check_output, create_venv, run
+from release_support import assert_trains_a_cluster, assert_trains_and_predicts, check_output, create_venv, run
 
 from support import REPOSITORY
 
@@ -29,6 +29,8 @@ def test_pip_installs_from_a_git_url_and_the_package_predicts_a_table(tmp_path):
     scripts = create_venv(tmp_path)
     requirement = f"hogwild[dataframe] @ git+{REPOSITORY.as_uri()}"
     check_output(scripts / "pip", "install", "--no-compile", *WERROR, requirement)
+    assert_trains_a_cluster(scripts / "hogwild", directory=tmp_path)
+
     code = """
 import pyarrow
 from hogwild import HogwildClassifier
