@@ -162,8 +162,8 @@ def main():
     parser.add_argument("--tolerance", type=float, default=0.5, help="allowed loss of accuracy, in percentage points")
     options = parser.parse_args()
     single = run_successfully(options.hogwild, "async", 1).reports[0]["result"]  # also prepares the data
-    figures = "seconds", "CPU seconds", "epochs", "accuracy %", "objective", "contributors", "slowest status, s"
-    print_header("mode", "nodes", *figures, "faults")
+    figures = "seconds", "CPU seconds", "epochs", "accuracy %", "training objective", "nodes that trained"
+    print_header("mode", "nodes", *figures, "slowest status request, s", "failed checks")
     failures = 0
     for mode in options.modes.split(","):
         for nodes in options.nodes:

@@ -17,9 +17,9 @@ from bench.harness import RunError, format_table
 # The rows of the README: the job, its task in words, and the roles of hogwild and of the peer.
 HIGHLIGHTS = [
     ("ids", "train with defaults", "default", "match"),
-    ("dictionary", "train with defaults", "default", "match"),
-    ("csv", "train with defaults", "default", "match"),
-    ("paths", "train to the peer's loss", "short", "peer"),
+    ("reviews", "train with defaults", "default", "match"),
+    ("classes", "train with defaults", "default", "match"),
+    ("paths", "reach the peer's loss", "short", "peer"),
     ("predict-csv", "predict", "default", "peer"),
 ]
 
@@ -86,9 +86,10 @@ def format_short_runs(results: list[dict]) -> str:
 
     def make_row(result: dict) -> list[str]:
         short = find_program(result, "short")
+        if not short["settings"]:
+            return [format_job(result), "none; SGD alone falls short", "", ""]
         ratio = compute_ratio(result, "short")
-        options = f"`{short['settings']}`" if short["settings"] else "the defaults; SGD alone falls short"
-        return [format_job(result), options, format_figures(short), f"**{ratio:.2f}**"]
+        return [format_job(result), f"`{short['settings']}`", format_figures(short), f"**{ratio:.2f}**"]
 
     rows = [make_row(result) for result in results if "short" in result["roles"]]
     return format_table(["job", "options", "hogwild: time, loss", "ratio to the usual peer"], rows)
@@ -109,13 +110,18 @@ def format_highlights(results: list[dict]) -> str:
 
     def make_row(result: dict, task: str, role: str, peer_role: str) -> list[str]:
         ours = find_program(result, role)
-        peer = find_program(result, peer_role if peer_role in result["roles"] else "peer")
+        if ours["settings"]:
+            task += f", with `{ours['settings']}`"
+        if peer_role not in result["roles"]:
+            task, peer_role = f"{task}; no peer reaches this loss", "peer"
+
+        peer = find_program(result, peer_role)
         times, losses = f"{ours['seconds']:.2f}, {peer['seconds']:.2f}", f"{ours['loss']:.3f}, {peer['loss']:.3f}"
         return [task, result["title"], format_name(peer), times, losses]
 
     rows = [make_row(find_result(results, name), *roles) for name, *roles in HIGHLIGHTS]
     worst = max(results, key=compute_ratio)
-    rows.append(make_row(worst, f"{worst['task']}, the worst of {len(results)} jobs", "default", "peer"))
+    rows.append(make_row(worst, f"{worst['task']}: our worst of {len(results)} large jobs", "default", "peer"))
     return format_table(["task", "data", "peer", "seconds: hogwild, peer", "test loss: hogwild, peer"], rows)
 
 

@@ -84,7 +84,8 @@ def estimate_passes(store: Store) -> tuple[str, float]:
 
     seconds_per_byte = max(8 / (LINK_GBIT * 1e9), measure_seconds_per_byte(store, "passes"))
     pass_seconds = vectors * scale_depth(run) * WEIGHTS * BYTES_PER_WEIGHT * seconds_per_byte
-    return f"{passes:.0f} passes, each as long as {vectors:.1f} vectors on {run.nodes} nodes", passes * pass_seconds
+    cost = f"{passes:.0f} passes; on {run.nodes} nodes, each takes as long as sending the weights {vectors:.1f} times"
+    return cost, passes * pass_seconds
 
 
 def format_estimate(store: Store) -> str:

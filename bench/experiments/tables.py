@@ -25,13 +25,18 @@ from .plan import (
 from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes, measure_sgd_seconds
 
 PATHS = Run("paths")
-NOUNS = {"paths": "paths", "kddb": "kddb", "hashed": "hashed clicks", "long": "hashed clicks"}
+NOUNS = {"paths": "paths", "clicks": "clicks", "kddb": "wide rows", "hashed": "hashed clicks", "long": "hashed clicks"}
 
 
 def format_seconds(store: Store, run: Run, figure: Figure = "seconds") -> str:
     """Return the median time, with the range if the run was repeated."""
     times = store.list_values(run, figure)
     return f"{statistics.median(times):.1f}" + (f" ({min(times):.1f}–{max(times):.1f})" if len(times) > 1 else "")
+
+
+def scale_seconds(store: Store, run: Run) -> float:
+    """Return the elapsed time of machines with a whole core each."""
+    return store.median(run) * store.find_cores(run)
 
 
 def format_ratio(store: Store, run: Run, baseline: Run, digits: int = 2) -> str:
@@ -55,7 +60,7 @@ def format_conditions(store: Store) -> str:
         f"A quota of {store.setup['cores']:g} cores per machine",
         f"medians of {runs} runs for {MACHINES} machines" if runs > 1 else "single runs",
         f"other work on the host took up to {other_cores:.1f} cores",
-        f"Debian's Contents files {store.find_all(PATHS)[0]['checksum'][:12]}",
+        f"the paths have the checksum {store.find_all(PATHS)[0]['checksum'][:12]}",
     ]
     if store.setup["scale"] != 1:
         parts.append(f"{store.setup['scale']:g} times the rows")
@@ -67,7 +72,7 @@ def format_speed(store: Store) -> str:
         one, many = Run(data, "train"), Run(data)
         peaks = [store.median(run, lambda result: max(result["peak_mib"])) for run in (one, many)]
         return [
-            f"{store.median(one, 'rows'):,.0f} {data}",
+            f"{store.median(one, 'rows'):,.0f} {NOUNS[data]}",
             f"{store.median(many, 'weights'):,.0f}",
             format_seconds(store, one),
             format_seconds(store, many),
@@ -76,7 +81,8 @@ def format_speed(store: Store) -> str:
             ", ".join(f"{store.median(run, 'test_loss'):.4f}" for run in (one, many)),
         ]
 
-    names = ["rows", "weights", "`train`, s", f"{MACHINES} nodes, s", "speed-up", "peak MiB", "test losses"]
+    times = "one machine, seconds", f"{MACHINES} machines, seconds"
+    names = ["rows", "weights", *times, "speed-up", "peak MiB", "test losses"]
     return format_table(names, map(make_row, SPEED_DATA))
 
 
@@ -96,7 +102,7 @@ def format_faults(store: Store) -> str:
         [name, format_seconds(store, run), format_ratio(store, run, PATHS), *format_quality(store, run)]
         for name, run in {"no fault": PATHS, **FAULT_RUNS}.items()
     ]
-    return format_table([f"of {MACHINES} machines", "s to the model", "relative time", "passes", "test loss"], rows)
+    return format_table([f"of {MACHINES} machines", "seconds", "relative time", "passes", "test loss"], rows)
 
 
 def format_modes(store: Store) -> str:
@@ -128,12 +134,14 @@ def format_sizes(store: Store, runs: list[Run] = SIZE_RUNS, old_store: Store | N
             run.nodes,
             f"{store.median(run, find_max_cpu_seconds):.2f}",
             *(format_speed_up(run, each) for each in filter(None, [store, old_store])),
+            ", ".join(f"{scale_seconds(store, each):.1f}" for each in (run.alone, run)),
             f"{store.median(run, find_max_link_megabytes):,.0f}",
             ", ".join(f"{store.median(each, 'test_loss'):.4f}" for each in (run.alone, run)),
         ]
 
     speed_ups = ["speed-up", "over the old `train`"] if old_store else ["speed-up"]
-    names = ["rows", "weights", "nodes", "busiest node, CPU s", *speed_ups, "busiest link, MB", "test losses"]
+    figures = "busiest node, CPU s", *speed_ups, "elapsed seconds", "busiest link, MB", "test losses"
+    names = ["rows", "weights", "nodes", *figures]
     return format_table(names, map(make_row, runs))
 
 
@@ -147,7 +155,7 @@ def format_links(store: Store) -> str:
         ],
         *(
             [
-                f"the time of {MACHINES} machines with links of 1 Gbit/s over that with free links: {format_data(each)}",
+                f"the slowdown of {MACHINES} machines by links of 1 Gbit/s ({format_data(each)})",
                 f"{store.median(each) / store.median(each.baseline):.2f}",
             ]
             for each in GIGABIT_RUNS
@@ -164,7 +172,7 @@ def format_clusters(store: Store) -> str:
     """Return the times of hogwild and of the peer on the paths, scaled to machines with a whole core."""
 
     def format_cell(run: Run) -> str:
-        return f"{store.median(run) * store.find_cores(run):.1f} s, {store.median(run, 'test_loss'):.3f}"
+        return f"{scale_seconds(store, run):.1f} s, {store.median(run, 'test_loss'):.3f}"
 
     peer_names = [f"Vowpal Wabbit, {name}" for name in PEER_ROUTES.values()]
     names = ["machines", "hogwild: time, test loss", "with the coordinator killed halfway", *peer_names]

@@ -119,7 +119,7 @@ def print_summary(results: pd.DataFrame) -> None:
     groups = {
         f"under {MIN_LARGE_ROWS:,} rows": results[~is_large & ~is_later],
         f"{MIN_LARGE_ROWS:,} rows or more": results[is_large & ~is_later],
-        "of these, the added tables": results[results.index.isin(list(LARGE_TABLES))],
+        "of these, not used to design the option": results[results.index.isin(list(LARGE_TABLES))],
         "split by time": results[is_later],
     }
     summary = pd.DataFrame({title: summarize(group) for title, group in groups.items() if len(group) > 0})

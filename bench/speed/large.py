@@ -198,6 +198,7 @@ def main() -> None:
             return JOBS[job](options, megabytes)
 
     subjects = [(job, megabytes) for job in options.jobs for megabytes in options.memory]
-    print_header("", "limit, MB", "s", "CPU s", "memory, MB", "read, GB", "written, GB", "exact passes", "test loss")
+    figures = "seconds", "CPU seconds", "memory, MB", "read, GB", "written, GB", "exact passes", "test loss"
+    print_header("", "limit, MB", *figures)
     for subject, results in zip(subjects, take_turns(measure, subjects, options.runs)):
         print_row(*subject, *map(format, median_by_field(results), [".1f", ".1f", ".0f", ".2f", ".2f", ".0f", ".4f"]))

@@ -42,13 +42,15 @@ def test_the_defaults_are_compared_with_the_usual_peer_and_with_the_peer_of_equa
 
 def test_the_highlights_end_with_the_worst_job():
     paths = make_result("paths", default=OURS, peer=QUICK, short=("hogwild", 0.5, 0.49))
-    assert tables.format_highlights([*RESULTS, paths]).splitlines()[2:] == [
+    paths["programs"][2]["settings"] = "--epochs 1"
+    others = [make_result("reviews", default=OURS, peer=QUICK), RESULTS[2] | {"name": "classes"}, paths]
+    assert tables.format_highlights([*RESULTS, *others]).splitlines()[2:] == [
         "| train with defaults | 9 ids | exact | 2.00, 8.00 | 0.400, 0.401 |",
-        "| train with defaults | 9 dictionary | quick | 2.00, 0.40 | 0.400, 0.500 |",
+        "| train with defaults; no peer reaches this loss | 9 reviews | quick | 2.00, 1.00 | 0.400, 0.500 |",
         "| train with defaults | 9 csv | exact | 2.00, 8.00 | 0.400, 0.401 |",
-        "| train to the peer's loss | 9 paths | quick | 0.50, 1.00 | 0.490, 0.500 |",
+        "| reach the peer's loss, with `--epochs 1` | 9 paths | quick | 0.50, 1.00 | 0.490, 0.500 |",
         "| predict | 9 predict-csv | exact | 2.00, 4.00 | 0.400, 0.400 |",
-        "| train, the worst of 5 jobs | 9 dictionary | quick | 2.00, 0.40 | 0.400, 0.500 |",
+        "| train: our worst of 7 large jobs | 9 dictionary | quick | 2.00, 0.40 | 0.400, 0.500 |",
     ]
     with pytest.raises(RunError, match="no result for the job 'ids'"):
         tables.format_highlights(RESULTS[1:])
