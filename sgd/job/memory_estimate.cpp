@@ -24,6 +24,17 @@ std::uint64_t estimate_snapshot_name_bytes(const NameSizes& names) {
   return names.hashed_bytes + names.category_bytes + estimate_recipe_bytes(names);
 }
 
+/// Returns the memory to write the pairs of a feature and a class, unless all pairs have weights.
+std::uint64_t estimate_pattern_bytes(const SumsLayout& layout) {
+  const std::uint64_t features = layout.features();
+  const std::uint64_t weights = layout.sum_count();
+  if (weights == features * layout.outputs()) return 0;
+
+  // The LinearModel has its own WeightPattern. The file has that one, and the training state's.
+  constexpr std::uint64_t kCopies = 3;
+  return kCopies * (features * sizeof(std::uint32_t) + weights * sizeof(std::uint16_t));
+}
+
 }  // namespace
 
 // test_a_member_that_passes_the_memory_check_finishes checks these constants on real processes.
@@ -43,7 +54,8 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
   // The FeatureInfo has the text of all names, and the file has the recipe.
   const std::uint64_t name_bytes = model.names.feature_bytes + estimate_recipe_bytes(model.names);
   return weights * (kBytesPerWeight + kBytesPerWeightAndThread * threads) +
-         (model.has_recipe ? features * kBytesPerNamedFeature : 0) + name_bytes;
+         (model.has_recipe ? features * kBytesPerNamedFeature : 0) + name_bytes +
+         estimate_pattern_bytes(model.layout);
 }
 
 std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) {
