@@ -3,7 +3,7 @@
 #
 #   unshare --net --mount --uts --pid --fork --mount-proc --kill-child sh clusterlab.sh TOOLS WORK PROGRAM
 #
-# TOOLS has the unpacked packages that tests/run.sh names, WORK is an empty directory, and PROGRAM becomes `hogwild`.
+# TOOLS has the unpacked packages that tests/support/steps.sh names, WORK is an empty directory, and PROGRAM becomes `hogwild`.
 # The script runs on the host alpha, which is the controller. The hosts beta, gamma and delta run the jobs.
 # Everything happens in the new namespaces, so this machine is not changed. Needs root.
 set -eu

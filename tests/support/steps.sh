@@ -109,6 +109,20 @@ install_end_to_end_tools() {
   [ -d /usr/share/wordnet ] || unpack_packages "$build/wordnet" wordnet-base || say 'WordNet is not available.'
 }
 
+# Unpacks the programs of tests/clusterlab, because installing them would enable their services. Their dependencies
+# differ in each Debian, so apt lists those that are missing.
+unpack_cluster_tools() {
+  [ ! -d "$build/cluster-tools" ] || return 0
+  as_root apt-get update -qq || return
+
+  # Debian 14 has no rclone.
+  tools="fuse3 munge openssh-client openssh-server slurmctld slurmd $(apt-cache pkgnames rclone | sed -n '/^rclone$/p')"
+  # shellcheck disable=SC2086 # a list of packages
+  missing=$(apt-get install --simulate --no-install-recommends $tools | awk '$1 == "Inst" { print $2 }')
+  # shellcheck disable=SC2086 # lists of packages
+  unpack_packages "$build/cluster-tools" $tools $missing
+}
+
 # ---- Steps ----------------------------------------------------------------------------------------------------------
 
 # for_sources PATTERN COMMAND...: runs the command on the source files whose paths match. Needs no git.
