@@ -18,8 +18,7 @@ release=$(CDPATH='' cd -- "${1:-release}" && pwd)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 
-install_packages buildah ca-certificates tzdata ||
-  die 1 "a release needs Debian's packages buildah, ca-certificates and tzdata"
+install_packages buildah ca-certificates || die 1 "a release needs Debian's packages buildah and ca-certificates"
 prepare_toolchain
 can_link_statically || die 1 "a release needs Debian's static libraries; the conda-forge environment in build/conda has none"
 [ -f "$chart_js" ] || die 1 "a release needs Debian's package libjs-chart.js"
@@ -28,6 +27,9 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/hogwild-release.XXXXXX")
 trap 'rm -rf -- "$work"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
+
+# The image gets the current certificate authorities and time zones, because the installed ones may be out of date.
+unpack_packages "$work/current" ca-certificates tzdata || die 1 "cannot download Debian's packages ca-certificates and tzdata"
 
 # Build as `pip install .` does, but keep the build directory. Debian 12's Meson is too old for meson-python.
 create_venv "$work/python" || die 1 'a release needs Python 3.14 or newer, with venv'
@@ -56,8 +58,8 @@ sh "$here/build-deb.sh" "$program" "$release_build/daemon" "$work/copyright" "$v
 mkdir -p "$work/files/empty"
 cp "$program" "$work/files/hogwild"
 cp "$work/copyright" "$work/files/"
-cat /usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
-cp /usr/share/zoneinfo/tzdata.zi "$work/files/"
+cat "$work"/current/usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
+cp "$work/current/usr/share/zoneinfo/tzdata.zi" "$work/files/"
 
 # A temporary image store leaves the machine's own images alone.
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work/images" "$work/run" >"$work/storage.conf"
