@@ -113,7 +113,7 @@ install_end_to_end_tools() {
 # differ in each Debian, so apt lists those that are missing.
 unpack_cluster_tools() {
   [ ! -d "$build/cluster-tools" ] || return 0
-  as_root apt-get update -qq || return
+  as_root apt-get update -qq || say 'apt-get update failed; using the existing package lists.'
 
   # Debian 14 has no rclone.
   tools="fuse3 munge openssh-client openssh-server slurmctld slurmd $(apt-cache pkgnames rclone | sed -n '/^rclone$/p')"
