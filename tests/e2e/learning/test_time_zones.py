@@ -29,6 +29,17 @@ def train(swarm, table, *options, **keywords):
     return hogwild("train", table, "--loss", "squared", "--model", swarm.directory / "m.bin", *options, **keywords)
 
 
+def use_rules(swarm, version, rules):
+    """Returns an environment in which the system's tzdata.zi has these rules."""
+    (swarm.directory / "zones").mkdir(exist_ok=True)
+    swarm.write("zones/tzdata.zi", f"# version {version}\n{rules}" if version else rules)
+    return clean_environment(TZDIR=str(swarm.directory / "zones"))
+
+
+def use_pythons_rules(swarm):
+    return use_rules(swarm, "2099a", pathlib.Path("/usr/share/zoneinfo/tzdata.zi").read_text())
+
+
 def read_zone(swarm):
     return read_model(swarm.directory / "m.bin")["recipe"]["columns"][0]["zone"]
 
@@ -43,7 +54,8 @@ def read_zone(swarm):
     ],
 )
 def test_a_model_of_january_knows_the_hours_of_later_years_without_a_database(swarm, name, spell, options):
-    train(swarm, write_times(swarm, "january.csv", list_times(ZoneInfo(name), 2026, 1, 28), spell), *options)
+    january = write_times(swarm, "january.csv", list_times(ZoneInfo(name), 2026, 1, 28), spell)
+    train(swarm, january, *options, env=use_pythons_rules(swarm))
     times, outputs = list_times(ZoneInfo(name), 2049, 1, 365), set()
     environment = clean_environment(TZDIR=str(swarm.directory))
     for notation in datetime.isoformat, spell_in_utc, lambda time: f"{time.astimezone(NEW_YORK):%F %I:%M %p %z}":
@@ -91,16 +103,18 @@ def test_an_unknown_zone_is_an_error_whose_remedy_works(swarm, name):
 
 
 def test_an_old_name_has_the_rules_of_the_new_one_without_a_file_of_its_own(swarm):
-    swarm.write("tzdata.zi", pathlib.Path("/usr/share/zoneinfo/tzdata.zi").read_bytes())
     table, zones = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2)), []
     for name in "US/Eastern", str(NEW_YORK):
-        train(swarm, table, "--columns", f"t=date@{name}", env=clean_environment(TZDIR=str(swarm.directory)))
+        train(swarm, table, "--columns", f"t=date@{name}", env=use_pythons_rules(swarm))
         zones.append(read_zone(swarm))
     assert zones[0] == zones[1] | {"name": "US/Eastern"}
 
 
-def test_the_rules_come_from_tzdir(swarm):
-    swarm.write("tzdata.zi", "# version 2099a\nZ Etc/UTC 0 - UTC\nZ Mars/Olympus 3:30 - MST\n")
+@pytest.mark.parametrize(
+    ("version", "hours"), [("2099a", 3.5), ("2099a-dirty", 3.5), ("2020a", 9), ("unknown", 9), (None, 9)]
+)
+def test_the_systems_rules_count_unless_the_programs_are_newer(swarm, version, hours):
+    environment = use_rules(swarm, version, "Z Etc/UTC 0 - UTC\nZ Asia/Tokyo 3:30 - JST\n")
     table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2))
-    train(swarm, table, "--columns", "t=date@Mars/Olympus", env=clean_environment(TZDIR=str(swarm.directory)))
-    assert read_zone(swarm)["offsets"] == (3.5 * 3600,)
+    train(swarm, table, "--columns", "t=date@Asia/Tokyo", env=environment)
+    assert read_zone(swarm)["offsets"][-1] == hours * 3600
