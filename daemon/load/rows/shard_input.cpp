@@ -24,6 +24,7 @@ DataResult<void> ShardInput::open() {
   const std::optional<SavedReading>& saved = options_.inputs.saved;
   source_options.fitting.resumes_earlier_shard =
       saved && saved->recipe() && !saved->recipe()->keeps_codes;
+  if (saved) source_options.fitting.resumed_recipe = saved->recipe();
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return accept_if_empty(source.error());
   if (options_.given_recipe()) {

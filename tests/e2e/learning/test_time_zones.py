@@ -6,7 +6,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from support import clean_environment, hogwild
+from support import SIGTERM, clean_environment, hogwild
 from support.model_file import read_model
 
 NEW_YORK = ZoneInfo("America/New_York")
@@ -118,3 +118,20 @@ def test_the_systems_rules_count_unless_the_programs_are_newer(swarm, version, h
     table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2))
     train(swarm, table, "--columns", "t=date@Asia/Tokyo", env=environment)
     assert read_zone(swarm)["offsets"][-1] == hours * 3600
+
+
+@pytest.mark.parametrize("division", [[], ["--split"], ["--shard"]], ids=["whole", "split", "shard"])
+def test_a_run_resumes_with_its_own_rules_after_the_systems_have_changed(swarm, division):
+    table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 28))
+    job = ["--train", table, "--loss", "squared", "--columns", "t=date@Asia/Tokyo", *division]
+    job += ["--expect", 1, "--state", swarm.directory / "state"]
+
+    earlier_rules = use_rules(swarm, "2099a", "Z Etc/UTC 0 - UTC\nZ Asia/Tokyo 3:30 - JST\n")
+    interrupted = swarm.start("interrupted", *job, "--rate", 200, env=earlier_rules)
+    interrupted.await_own_updates()
+    interrupted.signal(SIGTERM)
+    interrupted.end()
+
+    resumed = swarm.start("resumed", *job, env=use_pythons_rules(swarm))
+    resumed.assert_ends(0, "event=run_resumed")
+    assert read_model(resumed.out / "model.bin")["recipe"]["columns"][0]["zone"]["offsets"] == (3.5 * 3600,)

@@ -18,6 +18,15 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Returns the zone of `recipe` that has the name of `zone`, or else `zone`.
+TimeZone find_stored_rules(const TimeZone& zone, const Recipe& recipe) {
+  for (const Column& column : recipe.columns) {
+    const auto* const dates = std::get_if<DateColumn>(&column.reading);
+    if (dates != nullptr && dates->zone && dates->zone->name == zone.name) return *dates->zone;
+  }
+  return zone;
+}
+
 /// Recognizes a table that is a document-term matrix, such as tf-idf values with a column per word.
 /// For such a table, returns a copy of `recipe` that neither centres nor scales, so that the
 /// learner gets the same values as from a sparse file. Otherwise returns nullopt.
@@ -253,6 +262,9 @@ Column RecipeFitter::make_column(std::size_t index) const {
   if (is_shard_ && dates != nullptr) {
     dates->is_order_unknown = false;
     dates->calendar_baseline = 0;
+    if (dates->zone && options_.resumed_recipe) {
+      dates->zone = find_stored_rules(*dates->zone, *options_.resumed_recipe);
+    }
   }
   auto* const categories = std::get_if<CategoricalColumn>(&column.reading);
   if (is_shard_ && categories != nullptr) categories->keeps_case = false;

@@ -83,6 +83,9 @@ struct RecipeOptions {
   /// True if the shard resumes a run from before model version 12. That run identifies the shard by
   /// its own recipe, so the columns must be profiled by the rules of that time.
   bool resumes_earlier_shard = false;
+  /// The recipe of the run that the shard resumes, or null. The shard keeps its time zone rules,
+  /// because newer ones would change the shard's identity.
+  SharedRecipe resumed_recipe{};
   /// True if a stored run has classes such as ["a","b"] or __label__a, from before these forms had
   /// a meaning. They stay the names of classes, so that the run can resume.
   bool keeps_literal_classes = false;
