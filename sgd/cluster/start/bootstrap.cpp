@@ -288,7 +288,7 @@ const char* Bootstrap::find_pending_step(const Heartbeat& heartbeat,
   if (heartbeat.rows == RowState::kLoading) return " to load its data";
   if (job_key && heartbeat.job_key != *job_key) return " to accept the job";
   if (heartbeat.shard && unfit_shards_.contains(*heartbeat.shard)) {
-    return " to provide a shard whose labels and features match the other shards";
+    return " to provide a shard whose labels, features and test rows match the other shards";
   }
   return nullptr;
 }
