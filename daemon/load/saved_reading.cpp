@@ -15,7 +15,8 @@ SavedReading::SavedReading(const sgd::RunSpec& spec)
       rows_(spec.constants.rows),
       identity_(spec.job.rows.value_or(sgd::RowIdentity())),
       test_fingerprint_(spec.constants.test_fingerprint),
-      files_id_(spec.constants.files_id) {}
+      files_id_(spec.constants.files_id),
+      shards_(spec.constants.shards) {}
 
 std::optional<SavedReading> SavedReading::of(const sgd::RunSpec& spec) {
   const bool has_fitted_recipe = spec.recipe && !spec.job.options.table.recipe;
@@ -48,6 +49,10 @@ bool SavedReading::may_be_refitted(const sgd::LocalData& data) const {
 bool SavedReading::matches(const sgd::LocalData& data) const {
   if (is_divided()) return data.files_id == files_id_;
   return data.summary && data.summary->fingerprint == identity_.train;
+}
+
+bool SavedReading::has_shard(const sgd::LocalData& data) const {
+  return data.shard && std::ranges::binary_search(shards_, *data.shard);
 }
 
 sgd::RowIdentity SavedReading::identify(std::uint64_t test_fingerprint) const {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "sgd/job/local_data.hpp"
 #include "sgd/job/run_spec.hpp"
@@ -31,6 +32,8 @@ class SavedReading {
   [[nodiscard]] bool may_be_refitted(const sgd::LocalData& data) const;
   /// Returns true if `data`, which were read with recipe(), are the rows of the run.
   [[nodiscard]] bool matches(const sgd::LocalData& data) const;
+  /// Returns true if `data` are one of the run's shards.
+  [[nodiscard]] bool has_shard(const sgd::LocalData& data) const;
   /// Returns the identity of the run's rows, if the test rows have `test_fingerprint` with
   /// recipe(). Other test rows keep their fingerprint.
   [[nodiscard]] sgd::RowIdentity identify(std::uint64_t test_fingerprint) const;
@@ -44,6 +47,7 @@ class SavedReading {
   sgd::RowIdentity identity_;       ///< With --split, its hashes are from before any correction.
   std::uint64_t test_fingerprint_;  ///< The hash of the test rows, as read with `recipe_`.
   std::uint64_t files_id_;          ///< See sgd::RunConstants::files_id.
+  std::vector<sgd::ShardKey> shards_;
 };
 
 }  // namespace hogwild::daemon

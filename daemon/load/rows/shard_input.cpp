@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/input/table/recipe/zone_rules.hpp"
 
 namespace hogwild::daemon {
 
@@ -18,13 +19,24 @@ ShardInput::ShardInput(const LoadOptions& options, const MemoryBudget& budget, T
       description_{.initial = options.inputs.initial} {}
 
 DataResult<void> ShardInput::open() {
+  if (auto done = read_first(/*resumed_recipe=*/nullptr); !done) return done;
+
+  // A run identifies a shard by its rows, whose hours depend on the time zone rules.
+  const std::optional<SavedReading>& saved = options_.inputs.saved;
+  const bool may_have_new_rules = agreement_ && saved && !saved->has_shard(description_) &&
+                                  !sgd::have_same_zone_rules(description_.recipe, saved->recipe());
+  return may_have_new_rules ? read_first(saved->recipe()) : DataResult<void>();
+}
+
+/// Reads the shard with its own recipe. See sgd::RecipeOptions for `resumed_recipe`.
+DataResult<void> ShardInput::read_first(const sgd::SharedRecipe& resumed_recipe) {
   InputReader& reader = rows_.reader();
   auto source_options = reader.make_options(options_.given_recipe(), sgd::Extension::kDeclared);
   source_options.fitting.is_shard = options_.given_recipe() == nullptr;
   const std::optional<SavedReading>& saved = options_.inputs.saved;
   source_options.fitting.resumes_earlier_shard =
       saved && saved->recipe() && !saved->recipe()->keeps_codes;
-  if (saved) source_options.fitting.resumed_recipe = saved->recipe();
+  source_options.fitting.resumed_recipe = resumed_recipe;
   auto source = reader.open(source_options, options_.initial_schema());
   if (!source) return accept_if_empty(source.error());
   if (options_.given_recipe()) {
@@ -175,7 +187,8 @@ DataResult<void> ShardInput::answer_with_recipe(const sgd::ShardStatistics& requ
 DataResult<void> ShardInput::adopt_recipe(const sgd::RunSpec& spec) {
   if (!agreement_) return {};
   if (agreement_->has_common_recipe &&
-      sgd::hash_recipe(description_.recipe) == spec.settings.recipe) {
+      sgd::hash_recipe(description_.recipe) == spec.settings.recipe &&
+      sgd::have_same_zone_rules(description_.recipe, spec.recipe)) {
     return {};
   }
 

@@ -43,6 +43,7 @@ class ShardInput final : public TrainingInput {
     bool has_common_recipe = false;
   };
 
+  [[nodiscard]] DataResult<void> read_first(const sgd::SharedRecipe& resumed_recipe);
   [[nodiscard]] DataResult<sgd::SourceFindings> read(std::unique_ptr<sgd::Source> source);
   [[nodiscard]] DataResult<void> accept_if_empty(const DataFailure& failure);
   [[nodiscard]] DataResult<void> publish_summary(sgd::DataSummary summary,

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
@@ -125,7 +126,8 @@ DataResult<void> SplitInput::review(std::span<const sgd::SharedEvidence> rounds)
 // A node that joins or resumes a run has missed the rounds, or took part in those of another run.
 DataResult<void> SplitInput::adopt_recipe(const sgd::RunSpec& spec) {
   if (!description_.recipe || !spec.recipe) return {};
-  if (sgd::hash_recipe(description_.recipe) == spec.settings.recipe) {
+  if (sgd::hash_recipe(description_.recipe) == spec.settings.recipe &&
+      sgd::have_same_zone_rules(description_.recipe, spec.recipe)) {
     return is_test_outdated_ ? rescan_test_rows() : DataResult<void>();
   }
 

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/rows/io/file_type.hpp"
 #include "sgd/rows/training/row_sampler.hpp"
@@ -125,7 +126,11 @@ DataResult<void> TestInput::scan(const sgd::SharedRecipe& recipe,
 void TestInput::postpone() { fingerprint_ = 1; }
 
 DataResult<void> TestInput::rescan(const sgd::SharedRecipe& recipe) {
-  if (!exists() || sgd::hash_recipe(recipe) == sgd::hash_recipe(scanned_recipe_)) return {};
+  if (!exists()) return {};
+  if (sgd::hash_recipe(recipe) == sgd::hash_recipe(scanned_recipe_) &&
+      sgd::have_same_zone_rules(recipe, scanned_recipe_)) {
+    return {};
+  }
   if (!is_repeatable()) {
     return data_failure(kUsage,
                         "the training rows have changed how the rows are read, so --test must be "

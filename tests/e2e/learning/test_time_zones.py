@@ -1,6 +1,7 @@
 """An instant has the local hour of its column, in any notation and all year."""
 
 import pathlib
+import tempfile
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
@@ -31,9 +32,13 @@ def train(swarm, table, *options, **keywords):
 
 def use_rules(swarm, version, rules):
     """Returns an environment in which the system's tzdata.zi has these rules."""
-    (swarm.directory / "zones").mkdir(exist_ok=True)
-    swarm.write("zones/tzdata.zi", f"# version {version}\n{rules}" if version else rules)
-    return clean_environment(TZDIR=str(swarm.directory / "zones"))
+    directory = pathlib.Path(tempfile.mkdtemp(dir=swarm.directory))
+    (directory / "tzdata.zi").write_text(f"# version {version}\n{rules}" if version else rules)
+    return clean_environment(TZDIR=str(directory))
+
+
+def use_offset_in_tokyo(swarm, offset, version="2099a"):
+    return use_rules(swarm, version, f"Z Etc/UTC 0 - UTC\nZ Asia/Tokyo {offset} - JST\n")
 
 
 def use_pythons_rules(swarm):
@@ -114,24 +119,61 @@ def test_an_old_name_has_the_rules_of_the_new_one_without_a_file_of_its_own(swar
     ("version", "hours"), [("2099a", 3.5), ("2099a-dirty", 3.5), ("2020a", 9), ("unknown", 9), (None, 9)]
 )
 def test_the_systems_rules_count_unless_the_programs_are_newer(swarm, version, hours):
-    environment = use_rules(swarm, version, "Z Etc/UTC 0 - UTC\nZ Asia/Tokyo 3:30 - JST\n")
+    environment = use_offset_in_tokyo(swarm, "3:30", version)
     table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2))
     train(swarm, table, "--columns", "t=date@Asia/Tokyo", env=environment)
     assert read_zone(swarm)["offsets"][-1] == hours * 3600
 
 
-@pytest.mark.parametrize("division", [[], ["--split"], ["--shard"]], ids=["whole", "split", "shard"])
-def test_a_run_resumes_with_its_own_rules_after_the_systems_have_changed(swarm, division):
-    table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 28))
-    job = ["--train", table, "--loss", "squared", "--columns", "t=date@Asia/Tokyo", *division]
-    job += ["--expect", 1, "--state", swarm.directory / "state"]
+def start_in_tokyo(swarm, division, offsets, *options):
+    """Starts a node for each offset, which Tokyo has in the rules of that node."""
+    for month in 1, 2:
+        write_times(swarm, f"{month}.csv", list_times(NEW_YORK, 2026, month, 20))
+    job = ["--loss", "squared", "--columns", "t=date@Asia/Tokyo", "--expect", len(offsets), *division, *options]
+    nodes = []
+    for number, offset in enumerate(offsets, 1):
+        own = ["--train", swarm.directory / (f"{number}.csv" if division == ["--shard"] else "[12].csv")]
+        own += ["--state", swarm.directory / f"state-{number}", *(["--join", nodes[0].gossip] if nodes else [])]
+        nodes.append(swarm.start(f"node-{number}", *job, *own, env=use_offset_in_tokyo(swarm, offset)))
+    return nodes
 
-    earlier_rules = use_rules(swarm, "2099a", "Z Etc/UTC 0 - UTC\nZ Asia/Tokyo 3:30 - JST\n")
-    interrupted = swarm.start("interrupted", *job, "--rate", 200, env=earlier_rules)
-    interrupted.await_own_updates()
-    interrupted.signal(SIGTERM)
-    interrupted.end()
 
-    resumed = swarm.start("resumed", *job, env=use_pythons_rules(swarm))
-    resumed.assert_ends(0, "event=run_resumed")
-    assert read_model(resumed.out / "model.bin")["recipe"]["columns"][0]["zone"]["offsets"] == (3.5 * 3600,)
+def assert_hours_are_learned(swarm, nodes):
+    for node in nodes:
+        node.assert_ends()
+    times = list_times(NEW_YORK, 2026, 2, 1)
+    output = hogwild("predict", nodes[0].out / "model.bin", write_times(swarm, "day.csv", times)).stdout
+    assert [round(float(line)) for line in output.split()] == [time.hour for time in times]
+
+
+def test_shards_with_different_rules_all_use_those_of_the_run(swarm):
+    assert_hours_are_learned(swarm, start_in_tokyo(swarm, ["--shard"], [3, 9]))
+
+
+@pytest.mark.parametrize("division", ["--split", "--shard"])
+def test_rules_that_differ_only_after_the_last_row_change_nothing(swarm, division):
+    test = write_times(swarm, "test.csv", list_times(NEW_YORK, 2026, 1, 3))
+    nodes = start_in_tokyo(swarm, [division], [9, "9 - JST 2030\n3"], "--test", test)
+    assert_hours_are_learned(swarm, nodes)
+    for node in nodes:
+        assert node.report()["result"]["test_rmse"] < 0.1
+
+
+@pytest.mark.parametrize(
+    ("division", "before", "after"),
+    [([], [3], [9]), (["--split"], [3, 3], [9, 9]), (["--shard"], [3, 3], [9, 9]), (["--shard"], [3, 9], [3, 9])],
+    ids=["whole", "split", "shards", "unlike shards"],
+)
+def test_a_run_resumes_with_its_own_rules(swarm, division, before, after):
+    interrupted = start_in_tokyo(swarm, division, before, "--rate", 200)
+    for node in interrupted:
+        node.await_own_updates()
+    for node in interrupted:
+        node.signal(SIGTERM)
+        node.end()
+
+    resumed = start_in_tokyo(swarm, division, after)
+    assert_hours_are_learned(swarm, resumed)
+    assert any("event=run_resumed" in node.log for node in resumed)
+    (offset,) = read_model(resumed[0].out / "model.bin")["recipe"]["columns"][0]["zone"]["offsets"]
+    assert offset / 3600 in before

@@ -11,21 +11,13 @@
 #include "sgd/input/table/fitting/given_crosses.hpp"
 #include "sgd/input/table/fitting/hash_bits.hpp"
 #include "sgd/input/table/fitting/placeholders.hpp"
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/input/table/search/cross_search.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/training/standardization.hpp"
 
 namespace hogwild::sgd {
 namespace {
-
-/// Returns the zone of `recipe` that has the name of `zone`, or else `zone`.
-TimeZone find_stored_rules(const TimeZone& zone, const Recipe& recipe) {
-  for (const Column& column : recipe.columns) {
-    const auto* const dates = std::get_if<DateColumn>(&column.reading);
-    if (dates != nullptr && dates->zone && dates->zone->name == zone.name) return *dates->zone;
-  }
-  return zone;
-}
 
 /// Recognizes a table that is a document-term matrix, such as tf-idf values with a column per word.
 /// For such a table, returns a copy of `recipe` that neither centres nor scales, so that the
@@ -263,7 +255,7 @@ Column RecipeFitter::make_column(std::size_t index) const {
     dates->is_order_unknown = false;
     dates->calendar_baseline = 0;
     if (dates->zone && options_.resumed_recipe) {
-      dates->zone = find_stored_rules(*dates->zone, *options_.resumed_recipe);
+      dates->zone = find_stored_zone(*dates->zone, *options_.resumed_recipe);
     }
   }
   auto* const categories = std::get_if<CategoricalColumn>(&column.reading);
