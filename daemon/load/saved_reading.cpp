@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sgd/input/table/recipe/recipe.hpp"
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/input/table/values/fasttext_lines.hpp"
 #include "sgd/input/table/values/label_list.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -43,7 +44,8 @@ bool SavedReading::may_be_refitted(const sgd::LocalData& data) const {
   const std::string hash = is_divided() ? identity_.recipe.value_or("") : sgd::hash_recipe(recipe_);
   const bool has_same_size = is_divided() || (data.summary && data.summary->rows() == rows_);
   return data.files_id == files_id_ && has_same_size && data.recipe &&
-         sgd::hash_recipe(data.recipe) != hash;
+         (sgd::hash_recipe(data.recipe) != hash ||
+          !sgd::have_same_zone_rules(data.recipe, recipe_));
 }
 
 bool SavedReading::matches(const sgd::LocalData& data) const {

@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 [[nodiscard]] std::string_view git_commit();
 
 /// The version of the protocol between nodes in this source tree.
-inline constexpr std::uint8_t kProtocolVersion = 53;
+inline constexpr std::uint8_t kProtocolVersion = 54;
 
 /// Returns kProtocolVersion, or another number in upgrade tests. Nodes reject peers with a
 /// different protocol version, regardless of the program's version.

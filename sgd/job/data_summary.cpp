@@ -142,7 +142,11 @@ static void code(Codec& codec, ColumnSummary& columns) {
 
 static void code(Codec& codec, ColumnRange& column) {
   codec.counter(column.column);
-  ObservedRange& seen = column.seen;
+  codec.fixed(column.zone_rules);
+  codec.flags(column.seen);
+  if (!column.seen) return;
+
+  ObservedRange& seen = *column.seen;
   codec.fixed(seen.range.min, seen.range.max, seen.calendar);
   codec.check([&] { return std::isfinite(seen.range.min) && std::isfinite(seen.range.max); });
 }

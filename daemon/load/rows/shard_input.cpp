@@ -187,8 +187,7 @@ DataResult<void> ShardInput::answer_with_recipe(const sgd::ShardStatistics& requ
 DataResult<void> ShardInput::adopt_recipe(const sgd::RunSpec& spec) {
   if (!agreement_) return {};
   if (agreement_->has_common_recipe &&
-      sgd::hash_recipe(description_.recipe) == spec.settings.recipe &&
-      sgd::have_same_zone_rules(description_.recipe, spec.recipe)) {
+      sgd::hash_recipe(description_.recipe) == spec.settings.recipe) {
     return {};
   }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/input/table/fitting/shard_statistics.hpp"
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/input/table/stats/row_evidence.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/pattern_rule.hpp"
@@ -35,6 +36,7 @@ std::optional<StatisticsExchange::Obstacle> StatisticsExchange::step(
   if (auto wait = await_statistics(readers, now, out)) return std::move(*wait);
   if (auto wait = await_own_review(now, out)) return std::move(*wait);
   if (auto obstacle = agree_on_recipe(now)) return obstacle;
+  if (auto refusal = validate_zone_rules()) return std::move(*refusal);
   if (ask_for_class_pairs()) return with_timer(wait_for_own_data(), now);
   return std::nullopt;
 }
@@ -203,6 +205,23 @@ std::optional<StatisticsExchange::Obstacle> StatisticsExchange::agree_on_recipe(
 
   start_reduction({.kind = ReduceKind::kStatistics, .shard_statistics = std::move(next_request)});
   return with_timer(wait_for_own_data(), now);
+}
+
+/// Refuses statistics of rows whose local times would be different with this member's time zone
+/// rules, which the run will get.
+std::optional<Refusal> StatisticsExchange::validate_zone_rules() const {
+  const SharedRecipe& recipe = local_.data()->recipe;
+  if (!total_ || !recipe) return std::nullopt;
+
+  for (const auto& summary : total_->summaries) {
+    if (const Column* const column = find_disputed_zone(summary->ranges, *recipe)) {
+      return Refusal{"the nodes have different rules for the time zone of the column \"" +
+                     column->name +
+                     "\", and so disagree on its hours; install the same version of tzdata on all "
+                     "nodes"};
+    }
+  }
+  return std::nullopt;
 }
 
 /// Repeats the last request with ReduceRequest::needs_class_pairs, if the complete statistics show

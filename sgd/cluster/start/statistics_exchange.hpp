@@ -63,6 +63,7 @@ class StatisticsExchange {
   [[nodiscard]] Wait wait_for_readers();
   void start_reduction(ReduceRequest request);
   [[nodiscard]] std::optional<Obstacle> agree_on_recipe(Instant now);
+  [[nodiscard]] std::optional<Refusal> validate_zone_rules() const;
   [[nodiscard]] bool ask_for_class_pairs();
 
   LocalMember& local_;

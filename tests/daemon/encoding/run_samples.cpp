@@ -468,7 +468,7 @@ DataSummary make_data_summary() {
           .fingerprint = 2,
           .test_fingerprint = 3,
           .segments = {make_segment()},
-          .ranges = {{4, {{5, 6}, 7}}},
+          .ranges = {{4, ObservedRange{{5, 6}, 7}, 8}},
           .shard_statistics = share(make_shard_statistics()),
           .groups = {8},
           .class_pairs = ClassPairs{.pairs = {{1, 2, 3}}, .classes = {{2, 4}}},

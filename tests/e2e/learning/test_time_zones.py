@@ -11,6 +11,7 @@ from support import SIGTERM, clean_environment, hogwild
 from support.model_file import read_model
 
 NEW_YORK = ZoneInfo("America/New_York")
+IN_TOKYO = ["--loss", "squared", "--columns", "t=date@Asia/Tokyo"]
 
 
 def list_times(zone, year, month, days):
@@ -129,7 +130,7 @@ def start_in_tokyo(swarm, division, offsets, *options):
     """Starts a node for each offset, which Tokyo has in the rules of that node."""
     for month in 1, 2:
         write_times(swarm, f"{month}.csv", list_times(NEW_YORK, 2026, month, 20))
-    job = ["--loss", "squared", "--columns", "t=date@Asia/Tokyo", "--expect", len(offsets), *division, *options]
+    job = [*IN_TOKYO, "--expect", len(offsets), *division, *options]
     nodes = []
     for number, offset in enumerate(offsets, 1):
         own = ["--train", swarm.directory / (f"{number}.csv" if division == ["--shard"] else "[12].csv")]
@@ -146,33 +147,77 @@ def assert_hours_are_learned(swarm, nodes):
     assert [round(float(line)) for line in output.split()] == [time.hour for time in times]
 
 
-def test_shards_with_different_rules_all_use_those_of_the_run(swarm):
-    assert_hours_are_learned(swarm, start_in_tokyo(swarm, ["--shard"], [3, 9]))
+def assert_rules_are_refused(node):
+    node.assert_ends(4, r"different rules for the time zone of the column \W+t\W+.*same version of tzdata")
+    assert not (node.out / "model.bin").exists()
+
+
+@pytest.mark.parametrize("offset", [3, "9 - JST 2026 Feb 13 3u\n3 - JST 2026 Feb 13 9u\n9"], ids=["all", "few"])
+def test_shards_whose_rules_give_other_hours_train_only_after_the_remedy(swarm, offset):
+    test = ["--test", write_times(swarm, "test.csv", list_times(NEW_YORK, 2026, 1, 3))]
+    first, second = start_in_tokyo(swarm, ["--shard"], [offset, 9], *test)
+    assert_rules_are_refused(first)
+
+    arguments = ["--shard", "--train", swarm.directory / "1.csv", "--join", second.gossip, *test]
+    again = swarm.start("again", *IN_TOKYO, *arguments, env=use_offset_in_tokyo(swarm, 9))
+    assert_hours_are_learned(swarm, [again, second])
+
+
+@pytest.mark.parametrize("offset", [3, 9])
+def test_shards_need_the_same_hours_for_a_column_that_an_update_takes_up(swarm, offset):
+    empty = swarm.write("empty.csv", ["x,t,label\n", *(f"{i % 5},,{i % 24}\n" for i in range(100))])
+    train(swarm, empty)
+    nodes = []
+    for month, own in (1, offset), (2, 9):
+        times = list_times(NEW_YORK, 2026, month, 20)
+        rows = [f"0,{spell_in_utc(time)},{time.hour}\n" for time in times]
+        arguments = ["--shard", "--train", swarm.write(f"{month}.csv", ["x,t,label\n", *rows]), "--expect", 2]
+        arguments += ["--init", swarm.directory / "m.bin", *(["--join", nodes[0].gossip] if nodes else [])]
+        nodes.append(swarm.start(f"node-{month}", *IN_TOKYO, *arguments, env=use_offset_in_tokyo(swarm, own)))
+
+    if offset != 9:
+        assert_rules_are_refused(nodes[0])
+        return
+    nodes[0].assert_ends()
+    output = hogwild("predict", nodes[0].out / "model.bin", swarm.directory / "2.csv").stdout
+    assert [round(float(line)) for line in output.split()] == [time.hour for time in times]
 
 
 @pytest.mark.parametrize("division", ["--split", "--shard"])
-def test_rules_that_differ_only_after_the_last_row_change_nothing(swarm, division):
+@pytest.mark.parametrize("offset", ["9 - JST 2030\n3", "3 - JST 2020\n9"], ids=["later", "earlier"])
+def test_rules_that_agree_on_the_times_of_the_rows_change_nothing(swarm, division, offset):
     test = write_times(swarm, "test.csv", list_times(NEW_YORK, 2026, 1, 3))
-    nodes = start_in_tokyo(swarm, [division], [9, "9 - JST 2030\n3"], "--test", test)
+    nodes = start_in_tokyo(swarm, [division], [9, offset], "--test", test)
     assert_hours_are_learned(swarm, nodes)
     for node in nodes:
         assert node.report()["result"]["test_rmse"] < 0.1
 
 
+FROM_APRIL = "3 - JST 2026 Apr\n9"
+
+
 @pytest.mark.parametrize(
     ("division", "before", "after"),
-    [([], [3], [9]), (["--split"], [3, 3], [9, 9]), (["--shard"], [3, 3], [9, 9]), (["--shard"], [3, 9], [3, 9])],
-    ids=["whole", "split", "shards", "unlike shards"],
+    [
+        ([], [3], [9]),
+        (["--split"], [3, 3], [9, 9]),
+        (["--shard"], [3, 3], [9, 9]),
+        (["--shard"], [3, 3], [3, 9]),
+        ([], [3], [FROM_APRIL]),
+        (["--split"], [3, 3], [FROM_APRIL, FROM_APRIL]),
+    ],
+    ids=["whole", "split", "shards", "one shard", "test rows", "split test rows"],
 )
 def test_a_run_resumes_with_its_own_rules(swarm, division, before, after):
-    interrupted = start_in_tokyo(swarm, division, before, "--rate", 200)
+    test = ["--test", write_times(swarm, "test.csv", list_times(NEW_YORK, 2026, 5, 3))]
+    interrupted = start_in_tokyo(swarm, division, before, *test, "--rate", 200)
     for node in interrupted:
         node.await_own_updates()
     for node in interrupted:
         node.signal(SIGTERM)
         node.end()
 
-    resumed = start_in_tokyo(swarm, division, after)
+    resumed = start_in_tokyo(swarm, division, after, *test)
     assert_hours_are_learned(swarm, resumed)
     assert any("event=run_resumed" in node.log for node in resumed)
     (offset,) = read_model(resumed[0].out / "model.bin")["recipe"]["columns"][0]["zone"]["offsets"]

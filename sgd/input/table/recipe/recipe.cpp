@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/input/table/recipe/zone_rules.hpp"
 #include "sgd/rows/dataset/labels.hpp"
 #include "sgd/rows/io/archive.hpp"
 #include "sgd/rows/io/line_reader.hpp"
@@ -236,14 +237,19 @@ std::string format_recipe(const Recipe& recipe) {
 std::vector<ColumnRange> list_ranges(const Recipe& recipe) {
   std::vector<ColumnRange> ranges;
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    if (const auto seen = recipe.columns[i].find_range()) ranges.push_back({i, *seen});
+    const Column& column = recipe.columns[i];
+    const std::optional<ObservedRange> seen = column.find_range();
+    const std::uint64_t zone_rules = hash_zone_rules(column, seen);
+    if (seen || zone_rules != 0) ranges.push_back({i, seen, zone_rules});
   }
   return ranges;
 }
 
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe) {
-  for (const auto& [index, seen] : ranges) {
-    if (index < recipe.columns.size()) recipe.columns[index].widen(seen);
+  for (const ColumnRange& range : ranges) {
+    if (range.seen && range.column < recipe.columns.size()) {
+      recipe.columns[range.column].widen(*range.seen);
+    }
   }
 }
 

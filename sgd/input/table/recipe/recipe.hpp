@@ -204,12 +204,13 @@ void archive_recipe(Archive& archive, SharedRecipe& recipe);
 /// The range of values observed in one column, over a set of training rows.
 struct ColumnRange {
   std::uint64_t column = 0;  ///< An index into Recipe::columns.
-  ObservedRange seen{};
+  std::optional<ObservedRange> seen{};
+  std::uint64_t zone_rules = 0;  ///< The result of hash_zone_rules() for `seen`.
 
   friend bool operator==(const ColumnRange&, const ColumnRange&) = default;
 };
 
-/// Returns the range of each column in `recipe` that has one.
+/// Returns the range of each column in `recipe` that has a range or a time zone.
 [[nodiscard]] std::vector<ColumnRange> list_ranges(const Recipe& recipe);
 /// Widens the ranges in `recipe` to include `ranges`. Columns without a range are left unchanged.
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
