@@ -103,6 +103,7 @@ def test_the_calibration_chart_spans_its_points(swarm, browser):
     assert max(report.curves("#calibration")["fraction of rows that are “default”"]) <= width == height <= 0.1
 
 
+@pytest.mark.timing  # the node waits only three seconds for the next poll
 def test_the_downloaded_report_works_alone_and_after_the_browser_has_saved_it(swarm, browser):
     node = swarm.start_finished(data=PENGUINS)
     page = open_tab(browser, f"http://{node.http}/")
