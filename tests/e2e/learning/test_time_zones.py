@@ -163,6 +163,21 @@ def test_shards_whose_rules_give_other_hours_train_only_after_the_remedy(swarm, 
     assert_hours_are_learned(swarm, [again, second])
 
 
+@pytest.mark.parametrize("division", ["--split", "--shard"])
+def test_recipes_that_differ_only_in_their_rules_are_refused(swarm, division):
+    january = write_times(swarm, "january.csv", list_times(NEW_YORK, 2026, 1, 20))
+    files = [write_times(swarm, f"{month}.csv", list_times(NEW_YORK, 2026, month, 20)) for month in (4, 5)]
+    nodes = []
+    for file, offset in zip(files, [9, "9 - JST 2026 Feb\n3"], strict=True):
+        recipe = file.with_suffix(".bin")
+        hogwild("train", january, *IN_TOKYO, "--model", recipe, env=use_offset_in_tokyo(swarm, offset))
+        arguments = [division, "--train", file if division == "--shard" else swarm.directory / "[45].csv"]
+        arguments += ["--recipe", recipe, "--expect", 2, *(["--join", nodes[0].gossip] if nodes else [])]
+        nodes.append(swarm.start(f"node-{file.stem}", "--loss", "squared", *arguments))
+
+    assert_rules_are_refused(nodes[0])
+
+
 @pytest.mark.parametrize("offset", [3, 9])
 def test_shards_need_the_same_hours_for_a_column_that_an_update_takes_up(swarm, offset):
     empty = swarm.write("empty.csv", ["x,t,label\n", *(f"{i % 5},,{i % 24}\n" for i in range(100))])
